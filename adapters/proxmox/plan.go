@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -98,36 +98,37 @@ func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 			_, _ = h.Get(ctx, h.Front, inventory.AllRightsPath)
 		}
 	})
-	for _, path := range []string{"/access/acl", "/cluster/replication", "/cluster/backup", "/storage"} {
+	paths := []string{"/cluster/replication", "/cluster/backup", "/storage"}
+	if !host.IsRoutine(ctx) {
+		paths = append(paths, "/access/acl")
+	}
+	for _, path := range paths {
 		readers.Go(func() { _, _ = h.Get(ctx, h.Front, path) }) // the read that needs the answer reports an error
 	}
 	readers.Wait()
-	h.listStoragesAhead(ctx, in.Target)
+	h.readGuestAhead(ctx, in.Target)
 }
 
-// listStoragesAhead begins a plan's slowest reads, which are the lists of a guest's disks and backups. It only does so if the look
-// has the guest already. It doesn't wait: the read that needs an answer does, and reports any error.
-func (h *Host) listStoragesAhead(ctx context.Context, t op.Target) {
+// readGuestAhead makes the slow reads of a removal side by side, if the look has the guest already. The read that needs an answer
+// reports any error.
+func (h *Host) readGuestAhead(ctx context.Context, t op.Target) {
 	if t.Guest == nil || !api.HasRead(ctx, h.At(t.Node), api.GuestPath(t.Node, *t.Guest)+"/config") {
 		return
 	}
-	seen, _, err := h.ReadGuestConfig(ctx, t)
+	seen, config, err := h.ReadGuestConfig(ctx, t)
 	if err != nil || !seen.Found {
 		return
 	}
-	storages, err := h.Storages(ctx)
-	if err != nil {
-		return
+	var readers sync.WaitGroup
+	readers.Go(func() { h.ListDisksAhead(ctx, seen) })
+	readers.Go(func() { _, _, _ = h.OwnVolumes(ctx, *t.Guest, config) })
+	if host.IsRoutine(ctx) { // so the guest is about to enter the recycle bin
+		readers.Go(func() { _, _ = h.NodeTime(ctx, seen.Node) })
+		readers.Go(func() { _, _, _ = h.StartedOn(ctx, seen.Node, seen.VMID, time.Time{}) })
+	} else if storages, err := h.Storages(ctx); err == nil {
+		go func() { _, _, _ = h.BackupsOf(ctx, seen.Node, seen.VMID, storages) }() // the survey needn't wait for them
 	}
-	go func() {
-		for _, s := range storages {
-			isOnIt := func(volid string) bool { return strings.HasPrefix(volid, s.Name+":") }
-			if !bool(s.Disabled) && slices.ContainsFunc(seen.Volumes, isOnIt) {
-				_, _ = h.VolumesOf(ctx, seen.Node, s.Name, seen.VMID)
-			}
-		}
-	}()
-	go func() { _, _, _ = h.BackupsOf(ctx, seen.Node, seen.VMID, storages) }()
+	readers.Wait()
 }
 
 // noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
@@ -232,7 +233,9 @@ func (x *planner) readLosses(ctx context.Context) {
 	switch x.in.About().Takes {
 	case class.TakesGuest:
 		x.loseGuest(ctx)
-		x.access(ctx)
+		if !host.IsRoutine(ctx) {
+			x.memberships(ctx, x.addLoss, x.unreadLoss)
+		}
 		if x.purges() {
 			x.services(ctx, x.addLoss, x.unreadLoss)
 		}
@@ -297,6 +300,10 @@ func (x *planner) readRemaining(ctx context.Context) {
 		x.addRemaining(op.PlanItem{Kind: op.PlanClone, Name: volid, Note: "stands on a volume of the guest"})
 	}
 	x.findSharers(ctx)
+	if host.IsRoutine(ctx) {
+		x.addGap(op.GapBackups+"of the guest, its permissions and its pool", "they aren't read under a standing order; writ plan shows them", false)
+		return
+	}
 	x.backups(ctx, x.vmid(), "")
 	x.describeBackups(ctx)
 }

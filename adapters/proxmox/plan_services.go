@@ -22,9 +22,7 @@ type (
 	putGap  func(what string, err error)
 )
 
-// access takes away the guest's membership in a pool, and the ACL entries on its path.
-func (x *planner) access(ctx context.Context) { x.memberships(ctx, x.addLoss, x.unreadLoss) }
-
+// memberships lists the guest's membership in a pool, and the ACL entries on its path.
 func (x *planner) memberships(ctx context.Context, put putItem, failed putGap) {
 	entries, err := x.acl(ctx)
 	if err != nil {

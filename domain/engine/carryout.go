@@ -62,7 +62,7 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		return e.append(l, c)
 	case job.Observe:
 		if isLastLook := c.Attempt.Survey != nil; isLastLook {
-			return e.observe(ctx, c)
+			return e.observe(e.withLastLook(ctx, l), c)
 		}
 		ctx, age := e.withLook(ctx, l)
 		res := e.observe(ctx, c)
@@ -178,6 +178,9 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 		e.cfg.Log.Warn("no executor for the class of an op that was claimed", "class", string(c.Attempt.Intent.Class))
 		return job.HostObserved{NoExecutor: true}
 	}
+	if c.Routine {
+		ctx = host.AsRoutine(ctx)
+	}
 	seen, err := x.Observe(host.ShareSurveys(ctx, c.Since), c.Attempt)
 	var req op.Request
 	var credential string
@@ -206,7 +209,7 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	if x == nil {
 		return job.LaunchDone{Err: host.Definite(host.ErrClassNotSupported)}
 	}
-	upid, err := x.Launch(context.WithoutCancel(l.traceContext(e.running)), c.Attempt, c.Announced)
+	upid, err := x.Launch(e.withLastLook(context.WithoutCancel(l.traceContext(e.running)), l), c.Attempt, c.Announced)
 	if host.IsOtherCopy(err) {
 		e.elector.ReportOtherCopy(c.Epoch, err)
 	}

@@ -22,10 +22,18 @@ func (e *Engine) withLook(ctx context.Context, l *liveJob) (context.Context, tim
 	return host.WithLook(ctx, l.look), now.Sub(l.look.Began)
 }
 
-// beginSecondLook drops what the job has read, because the host may have changed while the job waited.
-//
-// Only the first try to put a guest into the recycle bin continues the gate's look. That write takes no data, and the host refuses
-// it unless the guest still has the digest that the look has seen.
+// withLastLook returns a context for the last look and the launch. Only the op that marks a guest for the recycle bin continues its
+// look. That write takes no data, and the host refuses it unless the guest still has the digest that the look has seen. If the guest
+// has been started meanwhile, the keeper sees that right afterwards, and removes the marks.
+func (e *Engine) withLastLook(ctx context.Context, l *liveJob) context.Context {
+	if l.job.Intent().Class == op.GuestSetAside {
+		ctx, _ = e.withLook(ctx, l)
+	}
+	return ctx
+}
+
+// beginSecondLook drops what the job has read, because the host may have changed while the job waited. Only the first try to put a
+// guest into the recycle bin continues the gate's look: see withLastLook.
 func (l *liveJob) beginSecondLook() {
 	if l.secondLooks++; l.secondLooks > 1 || l.job.Intent().Class != op.GuestSetAside {
 		l.look = nil

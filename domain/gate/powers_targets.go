@@ -121,7 +121,7 @@ func (all Powers) OnGuest(site Site, vmid int, facts op.Facts) (some Powers) {
 			if p.class == op.BackupDelete || every(p.on, hasItsDisks) { // its backups can be on any storage
 				some = append(some, p)
 			}
-		case !isSelf:
+		case !isSelf, p.order != nil && p.order.IsRotation():
 			p.guest, p.on, p.except = vmid, narrow(p.on), narrow(p.except)
 			some = append(some, p)
 		}

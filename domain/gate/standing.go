@@ -325,7 +325,8 @@ func (p *Policy) coverStanding(now time.Time, site Site, a *Authenticated, facts
 	if by == "" {
 		return p.refuse(OutOfScope, fmt.Sprintf("target: %s is not in the scope of the standing order: %s", doc.Target, not))
 	}
-	if why := site.touchesSelf(doc.Class, doc.Target, facts); why.Exists() {
+	// Deleting a snapshot neither stops writ nor changes its ledger, and the tool's snapshots would otherwise fill the storage.
+	if why := site.touchesSelf(doc.Class, doc.Target, facts); why.Exists() && !a.IsRotation() {
 		return p.refuse(Self, why.String())
 	}
 	d.StandingOrder = order.Nonce
@@ -355,4 +356,10 @@ func scopeOf(order signedop.StandingOrder) (scope, error) {
 		return scope{}, fmt.Errorf("%s", c.problems[0])
 	}
 	return s, nil
+}
+
+// IsRotation reports whether the op deletes a snapshot under a standing order for rotation.
+func (a *Authenticated) IsRotation() bool {
+	hasOrder := a.standing != nil && a.standing.Order != nil
+	return hasOrder && a.intent.Class == op.SnapshotDelete && a.standing.Order.Unverified().IsRotation()
 }

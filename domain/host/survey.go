@@ -38,3 +38,14 @@ func IsSkipped(ctx context.Context, g op.Guest) bool {
 	skipped, _ := ctx.Value(skippedKey{}).(func(op.Guest) bool)
 	return skipped != nil && skipped(g)
 }
+
+type routineKey struct{}
+
+// AsRoutine returns a context for the reads of a tool's routine work under a standing order. The deletion of a snapshot then reads
+// no other guest, unless the snapshot has another guest's volume. The plan of a removal lacks what only informs approvers.
+func AsRoutine(ctx context.Context) context.Context {
+	return context.WithValue(ctx, routineKey{}, true)
+}
+
+// IsRoutine reports whether a context comes from [AsRoutine].
+func IsRoutine(ctx context.Context) bool { return ctx.Value(routineKey{}) != nil }

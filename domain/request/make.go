@@ -188,6 +188,10 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 		if err := d.cover(ctx, p, spec.Cover, &r); err != nil {
 			return nil, false, err
 		}
+		if r.doc.StandingOrder == "" { // people will sign it, so they need the whole plan
+			spec.Cover, spec.Reason = nil, r.doc.Reason
+			return d.buildRequest(ctx, epoch, n, by, spec)
+		}
 		if payload, err = encodeDocument(r.doc); err != nil {
 			return nil, false, err
 		}
@@ -255,6 +259,9 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		}
 	}
 	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
+	if spec.Cover != nil {
+		ctx = host.AsRoutine(ctx)
+	}
 	if h, ok := d.cfg.Host.(AheadReader); ok {
 		h.ReadAhead(ctx, in)
 	}

@@ -56,7 +56,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	case len(orders) == 0, a.OnlyUndo && !waits:
 		return job.Answer{}, fmt.Errorf("%w for %s", ErrNone, a.Client)
 	}
-	var usable []op.Nonce
+	var usable []History
 	lifted := false
 	for _, h := range deciders {
 		lifts, err := d.liftsAll(ctx, h, a.Keeps)
@@ -65,7 +65,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 		}
 		lifted = lifted || lifts
 		if lifts && h.Made.At.After(a.Since) {
-			usable = append(usable, h.Made.Order)
+			usable = append(usable, h)
 		}
 	}
 	switch {
@@ -76,13 +76,28 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	case waits:
 		return job.Answer{}, d.viaBin(a)
 	}
-	w, err := d.readCandidate(ctx, epoch, a)
-	if err != nil {
-		return job.Answer{}, err
-	}
-	w.noteOtherUses(orders)
+	return d.runAtOnce(ctx, epoch, a, usable, orders)
+}
+
+// runAtOnce submits an op under the first usable order that covers it. Orders for rotation come first, because they need fewer reads.
+func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, all []History) (_ job.Answer, err error) {
+	rotates := func(h History) bool { return h.isRotation() && a.Intent.Class == op.SnapshotDelete }
+	others := slices.DeleteFunc(slices.Clone(usable), rotates)
+	rotations := slices.DeleteFunc(usable, func(h History) bool { return !rotates(h) })
+	var w candidate
 	var why []string
-	for _, order := range usable {
+	for i, h := range slices.Concat(rotations, others) {
+		switch i {
+		case len(rotations):
+			w, err = d.readCandidate(ctx, epoch, a)
+		case 0:
+			w, err = d.readCandidate(host.AsRoutine(ctx), epoch, a)
+		}
+		if err != nil {
+			return job.Answer{}, err
+		}
+		w.noteOtherUses(all)
+		order := h.Made.Order
 		doc, use, err := d.countUse(ctx, w, order)
 		var no notCovered
 		switch {

@@ -28,8 +28,8 @@ type Attempt struct {
 
 	Token attemptToken
 
-	// recheck caches the guest's configuration, which is read after the attempt's token has got its privilege. The write that
-	// follows reuses that read, and sends its digest. It is nil unless the launch is for the recycle bin.
+	// recheck holds the reads before a write to the guest's configuration, which sends the digest that they show. A destroy from the
+	// recycle bin reads that after its token has got its privilege. Marking a guest continues the op's look. Nil for other launches.
 	recheck *host.Look
 }
 

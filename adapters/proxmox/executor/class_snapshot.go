@@ -123,7 +123,11 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 		return seen, err
 	}
 	g := *a.Intent.Target.Guest
-	volids, memory, sizes, err := volumesInSnapshot(ctx, h, seen.Node, g, seen.Snapshot.Name)
+	volids, then, sizes, err := volumesInSnapshot(ctx, h, seen.Node, g, seen.Snapshot.Name)
+	memory := then.Drives["vmstate"]
+	isForeign := func(volid string) bool {
+		return !slices.Contains(then.Seen.Volumes, volid) || then.OwnerErrors[volid] != nil
+	}
 	var m *inventory.Storages
 	if err == nil && len(volids) > 0 {
 		if m, err = inventory.ReadStorages(ctx, h); err == nil {
@@ -137,24 +141,26 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 	case len(volids) == 0:
 	case a.Intent.Class == op.SnapshotRollback: // it only reads the memory
 		err = m.ObserveRollback(ctx, g, &seen, slices.DeleteFunc(volids, func(volid string) bool { return volid == memory }))
+	case host.IsRoutine(ctx) && !slices.ContainsFunc(volids, isForeign):
+		// A guest that was given one of these disks by hand could only lose its snapshot of the same name, as it would at the host.
 	default:
 		err = m.ObserveSnapshotDelete(ctx, g, &seen, volids, memory)
 	}
 	return seenOrUnsettled(a.Intent.Target, seen, err)
 }
 
-// volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, the one among them that holds its memory,
-// and the sizes that they must have now.
+// volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, the snapshot's configuration,
+// and the sizes that the volumes must have now.
 func volumesInSnapshot(
 	ctx context.Context, h *inventory.Cluster, node string, g op.Guest, name string,
-) (volids []string, memory string, sizes map[string]int64, err error) {
-	then, err := h.ReadConfigOf(ctx, node, g, "?snapshot="+url.QueryEscape(name), h.ListOnce())
+) (volids []string, then inventory.GuestConfig, sizes map[string]int64, err error) {
+	then, err = h.ReadConfigOf(ctx, node, g, "?snapshot="+url.QueryEscape(name), h.ListOnce())
 	if err != nil {
-		return nil, "", nil, err
+		return nil, then, nil, err
 	}
 	now, err := h.ReadConfig(ctx, node, g)
 	if err != nil {
-		return nil, "", nil, err
+		return nil, then, nil, err
 	}
 	for key, volid := range then.Drives {
 		if then.DriveOption(key, "media") != "cdrom" && !strings.HasPrefix(volid, "/dev/") {
@@ -162,7 +168,7 @@ func volumesInSnapshot(
 		}
 	}
 	slices.Sort(volids)
-	return slices.Compact(volids), then.Drives["vmstate"], now.ExpectedSizes(), nil
+	return slices.Compact(volids), then, now.ExpectedSizes(), nil
 }
 
 // readSnapshot reads the guest and one of its snapshots; nil if there is none of that name.

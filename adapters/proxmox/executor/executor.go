@@ -25,7 +25,10 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	}
 	d := x.driver.On(a.Intent.Target)
 	if a.Survey != nil {
-		seen, err := d.lastLook(api.ReadAgain(ctx), x.host.Cluster, a.Intent, *a.Survey)
+		if a.Intent.Class != op.GuestSetAside { // see host.Look
+			ctx = api.ReadAgain(ctx)
+		}
+		seen, err := d.lastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
 		seen.DigestBeforeUID = ""
 		if seen.Digest == a.Survey.Digest {
 			seen.DigestBeforeUID = a.Survey.DigestBeforeUID

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,14 +45,14 @@ func NewLauncher(f *Connection, timeout time.Duration, wipePassword api.Secret, 
 // It first logs root@pam in to wipe a disk, or makes the attempt's token in ModeAttempt. Then an *host.OtherCopyError
 // is possible, which is neither definite nor about this process's request.
 func (x *executor) Launch(ctx context.Context, a host.Attempt, announced *op.Launching) (string, error) {
-	upid, err := x.launch(api.ReadAgain(ctx), a, announced)
+	upid, err := x.launch(api.ReadAgain(ctx), a, announced, host.LookOf(ctx))
 	if host.IsDefinite(err) && api.Unavailable(err) {
 		err = host.Unreached(err)
 	}
 	return upid, err
 }
 
-func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Launching) (string, error) {
+func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Launching, look *host.Look) (string, error) {
 	h := x.host
 	t, err := x.checkAnnounced(a, announced)
 	if err != nil {
@@ -65,7 +66,9 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 			announced.OpID)
 	}
 	d, as := x.driver.On(t.Target), h.Token
-	if inBin(t) || t.Class == op.GuestSetAside {
+	if t.Class == op.GuestSetAside {
+		t.recheck = cmp.Or(look, new(host.Look))
+	} else if inBin(t) {
 		t.recheck = new(host.Look)
 	}
 	var p *tokenIssuer

@@ -83,7 +83,7 @@ func (p *tokenIssuer) issue(ctx context.Context) (*api.Credential, error) {
 
 // checkNode refuses a node without quorum, which would destroy volumes and then fail.
 func (p *tokenIssuer) checkNode(ctx context.Context) error {
-	state, err := p.host.Identify(ctx, p.at)
+	state, err := p.host.Identify(host.WithLook(ctx, p.attempt.recheck), p.at)
 	switch {
 	case err != nil:
 		return err
@@ -105,6 +105,9 @@ func (p *tokenIssuer) checkNode(ctx context.Context) error {
 // An announced token may be missing, if the launch failed before it was made. A tombstone then takes its name, so that
 // a copy of the ledger that doesn't know the attempt can't use it.
 func (p *tokenIssuer) checkRegister(ctx context.Context) error {
+	if p.attempt.Class == op.GuestSetAside && p.number == 1 {
+		return nil // this process has just drawn the nonce, so makeToken finds the only token that a clone of it can have made
+	}
 	list, err := p.host.List(ctx, p.at)
 	if err != nil {
 		return err
@@ -147,7 +150,7 @@ const maxLaunchDelay = 30 * time.Minute
 
 // makeToken makes the attempt's token. If several copies of the ledger try, only one succeeds.
 func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
-	now, err := p.host.NodeTime(ctx, p.attempt.Node)
+	now, err := p.host.NodeTime(host.WithLook(ctx, p.attempt.recheck), p.attempt.Node)
 	if err != nil {
 		return "", host.Definite(err)
 	}

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -26,17 +27,25 @@ type (
 	clockReading struct{ there, here time.Time }
 )
 
-// runningTime is like NodeTime, but if the look has just read the node's clock, it adds the elapsed time to that reading. If this
-// machine has slept since, or its clock was set by more than host.MaxLookAge, it reads again.
-func (cl *Cluster) runningTime(ctx context.Context, node string) (time.Time, error) {
-	if l := host.LookOf(ctx); l != nil {
-		stored, _ := l.Answers.Load(clockOf(node))
-		r, known := stored.(clockReading)
-		if age := journal.Age(time.Now(), r.here); known && age >= 0 && age <= host.MaxLookAge {
-			return r.there.Add(time.Since(r.here)), nil
-		}
+// NodeTime reads a node's clock, which can be a second behind. If the look has just read it, NodeTime adds the elapsed time to that
+// reading instead, unless this machine has slept since, or its clock was set by more than host.MaxLookAge.
+func (cl *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) {
+	look := cmp.Or(host.LookOf(ctx), new(host.Look))
+	stored, _ := look.Answers.Load(clockOf(node))
+	r, known := stored.(clockReading)
+	if age := journal.Age(time.Now(), r.here); known && age >= 0 && age <= host.MaxLookAge {
+		return r.there.Add(time.Since(r.here)), nil
 	}
-	return cl.NodeTime(ctx, node)
+	answer, err := cl.TypedAt(cl.At(node)).Time(api.ReadAgain(ctx), node)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if answer.Time < 1e9 || answer.Time > 1e11 {
+		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: the clock shows %d, which is not plausible", node, answer.Time)
+	}
+	there := time.Unix(answer.Time, 0).UTC()
+	look.Answers.Store(clockOf(node), clockReading{there, time.Now()})
+	return there, nil
 }
 
 // Uptime returns how many seconds a node has been running.
@@ -57,7 +66,7 @@ func (cl *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
 // NodeTimeAt converts the start of a look to the clock of the node that dates the op's task. It returns 0 if the
 // token may not read that clock; the caller then uses the service's clock.
 func (cl *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time) (int64, error) {
-	now, err := cl.runningTime(ctx, node)
+	now, err := cl.NodeTime(ctx, node)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {
 		return 0, nil
 	}
@@ -71,7 +80,7 @@ func (cl *Cluster) NodeTimeAt(ctx context.Context, node string, began time.Time)
 // truncated to seconds, and its answer takes time.
 func (cl *Cluster) ClockAhead(ctx context.Context, node string, now func() time.Time) (ahead, margin time.Duration, err error) {
 	before := now()
-	there, err := cl.NodeTime(ctx, node)
+	there, err := cl.NodeTime(api.ReadAgain(ctx), node)
 	if err != nil {
 		return 0, 0, err
 	}

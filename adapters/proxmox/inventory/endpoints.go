@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/domain/host"
 )
 
 // Identify is State, and remembers which node answers there.
@@ -99,22 +98,6 @@ func boolOrder(last bool) int {
 	return 0
 }
 
-// NodeTime reads a node's clock, truncated to seconds.
-func (cl *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) {
-	answer, err := cl.TypedAt(cl.At(node)).Time(api.ReadAgain(ctx), node)
-	if err != nil {
-		return time.Time{}, err
-	}
-	if answer.Time < 1e9 || answer.Time > 1e11 {
-		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: the clock shows %d, which is not plausible", node, answer.Time)
-	}
-	there := time.Unix(answer.Time, 0).UTC()
-	if l := host.LookOf(ctx); l != nil {
-		l.Answers.Store(clockOf(node), clockReading{there, time.Now()})
-	}
-	return there, nil
-}
-
 // TimeAt reads the clock of the node that answers at an endpoint.
 func (cl *Cluster) TimeAt(ctx context.Context, at api.Endpoint) (time.Time, error) {
 	state, err := cl.Identify(ctx, at)
@@ -128,5 +111,5 @@ func (cl *Cluster) localTime(ctx context.Context, at api.Endpoint, state State) 
 	if state.Local == "" {
 		return time.Time{}, fmt.Errorf("the node at %s doesn't report its name, so its clock can't be read", at.URL.Host)
 	}
-	return cl.runningTime(ctx, state.Local)
+	return cl.NodeTime(ctx, state.Local)
 }

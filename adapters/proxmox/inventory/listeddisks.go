@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -75,4 +77,23 @@ func (cl *Cluster) MigratedFrom(ctx context.Context, target op.Target) (int64, e
 // AbstractMigrate.pm#migrate).
 func hasMovedGuest(status string) bool {
 	return status == "OK" || status == "migration problems" || strings.HasPrefix(status, "WARNINGS: ")
+}
+
+// A listsDisk marks a storage in a look.
+type listsDisk nodeStorage
+
+// ListDisksAhead adds the lists of a guest's disks to the context's look. A storage that lists one of them is active, so the look
+// needn't ask for its status, which costs the host as much as a destroy.
+func (cl *Cluster) ListDisksAhead(ctx context.Context, seen op.Observed) {
+	ctx, cancel := context.WithTimeout(cl.ReadOnce(ctx), 10*time.Second) // a storage that is off can hang
+	defer cancel()
+	storages, err := ReadStorages(ctx, cl)
+	if err != nil {
+		return
+	}
+	if disks, _ := storages.Disks(ctx, seen.Node, op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.Volumes, nil); disks != nil {
+		for _, v := range disks.Volumes {
+			host.LookOf(ctx).Answers.Store(listsDisk{seen.Node, storages.StorageOf(v.ID).Name}, true)
+		}
+	}
 }

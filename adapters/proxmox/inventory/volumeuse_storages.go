@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -110,6 +111,11 @@ func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacl
 
 // IsStorageActive asks a node whether it can use a storage now.
 func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (bool, error) {
+	if look := host.LookOf(ctx); look != nil {
+		if _, active := look.Answers.Load(listsDisk{node, storage}); active {
+			return true, nil
+		}
+	}
 	path := fmt.Sprintf("/nodes/%s/storage/%s/status", url.PathEscape(node), url.PathEscape(storage))
 	var status struct {
 		Active *api.Flag `json:"active"`

@@ -66,7 +66,7 @@ export function backupOf({ remains, unknown }) {
 }
 
 const whyBackupUnknown = ({ unknown }) =>
-  unknown.some(isAboutBackups) ? 'writ can’t see every storage' : 'writ can’t tell whether the backups are of this guest';
+  unknown.some(isAboutBackups) ? 'writ hasn’t seen every storage' : 'writ can’t tell whether the backups are of this guest';
 
 // backupWarning warns if a guest would be lost without a good backup.
 export function backupWarning(plan) {

@@ -112,7 +112,8 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 	if t.asked {
 		t.askedAt = s.OrderedAt
 	}
-	if !s.RecycledAt.IsZero() && !doc.AtOnce {
+	keptOnEntry := s.GuestKept() && in.Wait.MarkedAt.IsZero() // it had the marks for a moment, but its tool must not forget it
+	if !s.RecycledAt.IsZero() && !doc.AtOnce && !keptOnEntry {
 		t.recycledAt = later(s.RecycledAt, o.At) // it may have been there already
 	}
 	timedOut := s.EndedBy == "" && in.Request.State != "" && !at.Before(doc.ExpiresAt)

@@ -162,14 +162,11 @@ func (w *world) rotateWhileOff(d *dice) bool {
 	}
 	err = r.prune()
 	w.say("%s rotates the snapshots of %s on %s%s", tool, r.guest, on, outcome(err))
-	if err != nil && on == storage {
+	if err != nil {
 		w.breach("law 5, rotation", "a node that is off holds the rotation")
 	}
-	left := len(r.onHost())
 	w.repair(d)
-	if w.pass(time.Minute); len(r.onHost()) != left {
-		w.breach("law 1, unsigned request", "a deletion that people were asked about has run by itself")
-	}
+	w.pass(time.Minute)
 	return true
 }
 

@@ -297,7 +297,7 @@ func TestClickOnRemoveCostsFewRequests(t *testing.T) {
 	for _, c := range []struct {
 		undo        string
 		first, next int // the next click shares the survey
-	}{{"", 92, 18}, {"14d", 112, 38}} {
+	}{{"", 92, 18}, {"14d", 104, 29}} {
 		s := newLoadSite(t, clickGuests, c.undo)
 		s.inBubble(t, func(t *testing.T) {
 			gateway := s.startGateway()

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -151,8 +152,8 @@ func TestRemovalCostsFewCallsWithTwoNodesAndThreeFolders(t *testing.T) {
 		_, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin, Node: "pve1", Name: "ci", Disks: []string{"local:1"}})
 		w.must(err)
 		log := w.remove()[1:]
-		wantInOrder(t, log, "GET /storage/third/content", "GET /nodes/pve2/storage/local/content")
-		wantCalls(t, log, 45, bin.TypeBegan)
+		wantInOrder(t, log, "GET /nodes/pve2/storage/local/content", "GET /storage/third/content")
+		wantCalls(t, log, 29, bin.TypeBegan)
 		wantCalls(t, w.passDay(), 65, op.TypeSucceeded)
 	}, "pve2")
 }
@@ -160,7 +161,7 @@ func TestRemovalCostsFewCallsWithTwoNodesAndThreeFolders(t *testing.T) {
 func TestRemovalCostsFewCalls(t *testing.T) {
 	t.Parallel()
 	watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
-		wantCalls(t, w.remove()[1:], 35, bin.TypeBegan) // without the tool's own read
+		wantCalls(t, w.remove()[1:], 23, bin.TypeBegan) // without the tool's own read
 		wantCalls(t, w.passDay(), 50, op.TypeSucceeded)
 	})
 }
@@ -171,8 +172,7 @@ func TestEachWriteOfRemovalFollowsFreshReads(t *testing.T) {
 		lastLook := []string{
 			readsQuorum, readsConfig, readsStatus, op.TypeLaunching, readsQuorum, grantsRight, readsConfig, readsPending, writesConfig,
 		}
-		began := []string{readsConfig, readsStatus, readsTasks, bin.TypeBegan}
-		wantInOrder(t, w.remove(), slices.Concat([]string{op.TypeStarted}, lastLook, began)...)
+		wantInOrder(t, w.remove(), readsStatus, readsPending, grantsRight, writesConfig, readsConfig, readsStatus, readsTasks, bin.TypeBegan)
 
 		log := w.passDay()
 		for _, secondLook := range []string{readsTasks, readsConfig, readsStatus, "GET /cluster/resources", "GET /storage", "GET /time"} {
@@ -182,7 +182,7 @@ func TestEachWriteOfRemovalFollowsFreshReads(t *testing.T) {
 	})
 }
 
-func TestChangeAfterHandedOnLookStopsTheWrite(t *testing.T) {
+func TestChangeAfterHandedOnLookSparesTheGuest(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, change := range map[string]func(*pvesim.Sim){
@@ -193,23 +193,29 @@ func TestChangeAfterHandedOnLookStopsTheWrite(t *testing.T) {
 			_, _ = s.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin, Node: "pve1", Name: "web0", Disks: []string{"local-lvm:1"}})
 		},
 	} {
-		for _, write := range []string{"mark", "destroy"} {
-			t.Run(name+" before the "+write, func(t *testing.T) {
-				watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
-					step := w.remove
-					if write == "destroy" {
-						w.remove()
-						step = w.passDay
-					}
-					w.afterNext(op.TypeStarted, func() { change(w.sim) })
-					log := step()
-					wantInOrder(t, log, op.TypeStarted, op.TypeFailed)
-					if slices.Contains(log[:slices.Index(log, op.TypeFailed)], writesConfig) || slices.Contains(log, deletesGuest) {
-						t.Errorf("writ has changed the guest:\n%s", strings.Join(log, "\n"))
-					}
-				})
+		t.Run(name+" before the mark", func(t *testing.T) {
+			watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+				w.afterNext(op.TypeStarted, func() { change(w.sim) })
+				if w.tool.remove(t.Context(), firstInBin) == nil {
+					t.Error("the tool was told that its guest is gone")
+				}
+				sleep(2 * ciUndo)
+				if g, there := w.sim.Guest(firstInBin); !there || g.Config["protection"] != "" || g.Config["description"] != "" {
+					t.Errorf("got %v, want the guest without marks", g.Config)
+				}
 			})
-		}
+		})
+		t.Run(name+" before the destroy", func(t *testing.T) {
+			watchRemoval(t, func(t *testing.T, w *watchedRemoval) {
+				w.remove()
+				w.afterNext(op.TypeStarted, func() { change(w.sim) })
+				log := w.passDay()
+				wantInOrder(t, log, op.TypeStarted, op.TypeFailed)
+				if slices.Contains(log[:slices.Index(log, op.TypeFailed)], writesConfig) || slices.Contains(log, deletesGuest) {
+					t.Errorf("writ has changed the guest:\n%s", strings.Join(log, "\n"))
+				}
+			})
+		})
 	}
 }
 
@@ -285,4 +291,26 @@ func TestDestroyFindsWaitingUserThatEntrySkipped(t *testing.T) {
 			t.Error("a guest was destroyed, although a guest in the recycle bin uses its disk")
 		}
 	})
+}
+
+func TestOnlyRemovalThatPeopleSignListsBackups(t *testing.T) {
+	for name, frozen := range map[string]bool{"covered": false, "frozen": true} {
+		withTool(t, name, 0, func(s *binSite, remove func(int) error) {
+			ctx := s.tb.Context()
+			s.createVM("scsi0", "local-lvm:1")
+			s.call("POST", "/nodes/pve1/vzdump", "vmid", "105", "storage", "local")
+			if frozen { // the standing order is tried first, and then people are asked
+				_, err := s.service.StandingDesk.Freeze(ctx, "alice", "incident")
+				s.must(err)
+			}
+			s.must(remove(105))
+			r, err := s.service.Desk.Get(ctx, request.Caller{ReadsAll: true}, s.loadWait(105).Request)
+			s.must(err)
+			listed := slices.ContainsFunc(r.Plan.Remains, func(i op.PlanItem) bool { return i.Kind == op.PlanBackup })
+			unknown := slices.ContainsFunc(r.Plan.Unknown, op.PlanGap.AboutBackups)
+			if (r.StandingOrder == "") != frozen || listed != frozen || unknown == frozen {
+				s.tb.Errorf("under the standing order %q, the plan is %+v", r.StandingOrder, r.Plan)
+			}
+		})
+	}
 }
