@@ -90,6 +90,7 @@ func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
 }
 
 // awaitsIdentity reports whether a restore has repeated the keep of a guest that it couldn't read.
+// Such a keep covers whichever guest has the number.
 func (k Keep) awaitsIdentity() bool { return k.By == ByRestore && k.Identity.Type == "" }
 
 // ShowsKeep reports whether people have removed the protection of a guest in the recycle bin, which a restored stream may not know.

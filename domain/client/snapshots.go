@@ -27,6 +27,7 @@ func snapshotStream(vmid int, name string) string {
 }
 
 // A Snapshot identifies a snapshot, for which the host has no id.
+// A renamed container without a uid no longer matches, so deleting its earlier snapshots needs approval.
 type Snapshot struct {
 	Guest signedop.GuestIdentity `json:"guest"`
 	Name  string                 `json:"name"`

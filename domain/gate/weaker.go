@@ -15,6 +15,8 @@ import (
 // always is a time before the end of any key.
 var always time.Time
 
+// gainsOver compares every member, including lifetimes and clock_skew. Removing a rule with undo is a gain if a laxer rule then
+// decides. So is replacing standing with standing_undo, which can revive an old standing order.
 func (d PolicyDocument) gainsOver(before PolicyDocument, now time.Time) bool {
 	return !every(d.powers(now), before.powers(now).include)
 }

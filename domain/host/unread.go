@@ -78,6 +78,7 @@ func ShortenUnread(entries []string) (short []string) {
 
 // UnshownUnread returns an obstacle if people's op has waited, and a guest that they weren't shown can't be read. [Unmet] covers
 // standing orders.
+// Guests are compared by type and number. A post-dated file can't prove what its signers saw, so none count as shown.
 func UnshownUnread(doc signedop.Document, seen op.Observed, shown []string) op.Obstacles {
 	known := make(map[string]bool)
 	for _, entry := range shown {

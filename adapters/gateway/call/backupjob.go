@@ -12,6 +12,7 @@ import (
 // changesJob judges a new or changed backup job. It needs approval if the job may delete backups that were kept so far.
 //
 // Jobs have no digest, so a change by others between the look and the call is overwritten.
+// A guest that migrates to the job's node, or is created under a number with older backups, doesn't count as a change of the job.
 func changesJob(m matched) Verdict {
 	return m.dependsOnRetention(func(h Host, change retention.Change) Verdict {
 		stops := func(job retention.Settings) op.Obstacle {

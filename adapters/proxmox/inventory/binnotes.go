@@ -100,6 +100,7 @@ func (cl *Cluster) AddBinLine(notes, line string) string {
 }
 
 // OwnMarks returns a guest as its configuration shows it, without InBin if another installation has marked it.
+// Marks of older versions name no service user, so they count as our own.
 func (cl *Cluster) OwnMarks(c GuestConfig) op.Observed {
 	if by := ReadNotes(c.Option("description")).By; by != "" && by != cl.ServiceUser {
 		c.Seen.InBin = ""

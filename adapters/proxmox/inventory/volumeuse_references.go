@@ -268,6 +268,7 @@ func (l *runningSearch) isOff(ctx context.Context, node string) bool {
 }
 
 // maxNamedUnread is how many unread guests fit into the plan of a request.
+// If there are more, no approval covers them after a wait.
 const maxNamedUnread = 2000
 
 // offlineTexts names the guests of each node. An approval only covers those that it names.

@@ -118,6 +118,7 @@ func (d *Desk) refuse(ctx context.Context, pending pendingCall, why string) erro
 }
 
 // rereadCall rebuilds the call of a recorded order. Minutes may have passed, so it refuses a call that no longer fits its guest.
+// A delayed call must not take a disk that is newer than the call, or a newer snapshot with the same name.
 func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall, m client.Meaning, err error) {
 	o := pending.order
 	call = opCall{by: pending.by, in: o.Intent, guest: o.Guest, delayedSince: pending.since}
