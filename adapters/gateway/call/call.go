@@ -54,3 +54,16 @@ func splitList(text string) []string {
 func (c Call) lists(param string, names ...string) bool {
 	return slices.ContainsFunc(c.list(param), func(name string) bool { return slices.Contains(names, name) })
 }
+
+// Format is the format of the response, which the beginning of the path selects.
+type Format uint8
+
+const (
+	// JSON is /api2/json.
+	JSON Format = iota
+	// ExtJS is /api2/extjs, which the host's own web page uses. Its errors have status 200, and the real one in the
+	// body.
+	ExtJS
+	// Foreign is any other, such as the file that opens a console. The gateway's refusals are JSON then.
+	Foreign
+)

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // A ListedBackup is a backup as a storage lists it. Earlier guests may have had its VMID.
@@ -145,4 +146,29 @@ func (cl *Cluster) BackupNotes(ctx context.Context, node, volid string) (string,
 		return "", fmt.Errorf("the host can't read the notes of %s", volid)
 	}
 	return *backup.Notes, nil
+}
+
+// Shelf reads a guest's backups on a storage, with the retention that a backup on this node has by default. It lists no backups if
+// that keeps all. Datastore.Audit is enough.
+func (cl *Cluster) Shelf(ctx context.Context, node, storage string, vmid int) (retention.Shelf, error) {
+	var defaults struct {
+		Rule string `json:"prune-backups"`
+	}
+	path := "/nodes/" + url.PathEscape(node) + "/vzdump/defaults?storage=" + url.QueryEscape(storage)
+	if err := cl.ReadNode(ctx, node, path, &defaults); err != nil {
+		return retention.Shelf{}, err
+	}
+	shelf := retention.Shelf{Rule: defaults.Rule}
+	if defaults.Rule == "" || defaults.Rule == "keep-all=1" {
+		return shelf, nil
+	}
+	rows, err := cl.backupNames(ctx, node, storage, vmid)
+	for _, row := range rows {
+		b := retention.Backup{ID: row.VolID, Protected: bool(row.Protected)}
+		if row.CTime != nil {
+			b.Time = int64(*row.CTime)
+		}
+		shelf.Backups = append(shelf.Backups, b)
+	}
+	return shelf, err
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
@@ -188,4 +189,21 @@ func readSignature(path string) ([]byte, error) {
 		return nil, fmt.Errorf("signature file %s: damaged or cut off: copy all of it, from -----BEGIN to -----END", path)
 	}
 	return text, nil
+}
+
+// ReadPublicKey parses a public key or reads its file.
+func ReadPublicKey(given string) (line string, key signedop.Key, err error) {
+	if line = strings.TrimSpace(given); !IsKeyLine(line) {
+		if line, err = files.ReadPublicKey(given); err != nil {
+			return "", key, err
+		}
+	}
+	key, err = signedop.ParseKey(line, signedop.SSH)
+	return line, key, err
+}
+
+// IsKeyLine reports whether the text is a public key instead of a file name.
+func IsKeyLine(key string) bool {
+	kind, rest, _ := strings.Cut(key, " ")
+	return rest != "" && (strings.HasPrefix(kind, "ssh-") || strings.HasPrefix(kind, "sk-"))
 }
