@@ -13,7 +13,7 @@ const filterBits = 1 << 23
 // that the view has ever had. So it answers most reads of missing keys itself, such as for each new op.
 // Those would be most of the store's reads, and take longer as the view grows.
 type building struct {
-	view getter
+	view Getter
 	// complete: written has all keys of the view. Only the runner commits, and after a commit with an unknown
 	// outcome it starts with a new building.
 	complete bool
@@ -21,11 +21,11 @@ type building struct {
 	seed     maphash.Seed
 }
 
-func newBuilding(view getter, from checkpoint) *building {
+func newBuilding(view Getter, from checkpoint) *building {
 	return &building{view: view, complete: from.Position == nil, seed: maphash.MakeSeed()}
 }
 
-// Get implements getter.
+// Get implements Getter.
 func (b *building) Get(ctx context.Context, key string) ([]byte, bool, error) {
 	if b.neverHad(key) {
 		return nil, false, nil

@@ -115,7 +115,7 @@ const reserved = "!"
 
 // Changes collects changes to a view until they are committed. Reads see them.
 type Changes struct {
-	under getter
+	under Getter
 	set   map[string]change
 }
 
@@ -132,12 +132,12 @@ func (c change) bytes() ([]byte, error) {
 	return c.data, nil
 }
 
-// A getter is what changes apply to: a view, or other changes.
-type getter interface {
+// A Getter reads single keys of a view.
+type Getter interface {
 	Get(ctx context.Context, key string) ([]byte, bool, error)
 }
 
-func newChanges(under getter) *Changes {
+func newChanges(under Getter) *Changes {
 	return &Changes{under: under, set: make(map[string]change)}
 }
 
@@ -173,6 +173,23 @@ func (c *Changes) Value(key string) any {
 		return under.Value(key)
 	}
 	return v.value
+}
+
+// Row reads a value that was stored as JSON from a [ViewReader] or from [Changes]. It returns the zero value for a missing key.
+func Row[T any](ctx context.Context, view Getter, key string) (row T, _ error) {
+	if changes, ok := view.(*Changes); ok {
+		if uncommitted, ok := changes.Value(key).(T); ok {
+			return uncommitted, nil
+		}
+	}
+	data, found, err := view.Get(ctx, key)
+	if err != nil || !found {
+		return row, err
+	}
+	if err := op.Unmarshal(data, &row); err != nil {
+		return row, fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)
+	}
+	return row, nil
 }
 
 // Delete removes a key, if it exists.

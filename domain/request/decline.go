@@ -108,7 +108,8 @@ func (d *Desk) declineAllOn(ctx context.Context, by Caller, vmid int, waits bool
 	for _, n := range nonces {
 		s, err := d.Status(ctx, Caller{ReadsAll: true}, n)
 		takesData := s.Target.Owner() == vmid && bin.CanBeHeld(op.Intent{Class: s.Class, Target: s.Target})
-		if err == nil && takesData && !s.IsOver() && (!waits || s.Guest == "") {
+		endsWithoutDecline := s.IsOver() || (waits && s.Guest != "")
+		if err == nil && takesData && !endsWithoutDecline {
 			declined, err = d.Withdraw(ctx, by, n, reason)
 		}
 		if !isCorrupt(err) { // such an order can't run

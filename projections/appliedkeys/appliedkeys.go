@@ -5,6 +5,7 @@
 package appliedkeys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,13 +82,9 @@ func (k *Keys) ListGuest(ctx context.Context, guest string, after eventstore.Pos
 				return nil
 			}
 			n := op.Nonce(e.Value)
-			data, found, err := view.Get(ctx, rows+string(n))
-			if err == nil && !found {
+			r, err := projections.Row[row](ctx, view, rows+string(n))
+			if err == nil && r.State == 0 {
 				err = errors.New("the view lacks a row that it lists, rebuild the view")
-			}
-			var r row
-			if err == nil {
-				r, err = parse(data)
 			}
 			if err != nil {
 				return err
@@ -169,14 +166,6 @@ func (r *row) followOp(e projections.Event) {
 	r.Position = e.Position
 }
 
-func parse(data []byte) (row, error) {
-	var r row
-	if err := op.Unmarshal(data, &r); err != nil {
-		return row{}, fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)
-	}
-	return r, nil
-}
-
 // View is the projection that builds the view.
 type View struct{}
 
@@ -221,12 +210,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 }
 
 func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {
-	if uncommitted, ok := view.Value(key).(row); ok {
-		return uncommitted, nil
-	}
-	data, found, err := view.Get(ctx, key)
-	if err != nil || !found {
-		return row{Track: projections.Track{State: op.Absent}}, err
-	}
-	return parse(data)
+	r, err := projections.Row[row](ctx, view, key)
+	r.State = cmp.Or(r.State, op.Absent)
+	return r, err
 }

@@ -50,17 +50,13 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	r := row{Guest: bin.New(stream)}
 	for _, key := range []string{present + stream, gone + stream} {
-		if uncommitted, ok := view.Value(key).(row); ok {
-			r = uncommitted
-			view.Delete(key)
-		}
-		data, found, err := view.Get(ctx, key)
-		if err == nil && found {
-			err = op.Unmarshal(data, &r)
-			view.Delete(key)
-		}
+		stored, err := projections.Row[row](ctx, view, key)
 		if err != nil {
-			return fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)
+			return err
+		}
+		if stored.Guest.Stream != "" {
+			r = stored
+			view.Delete(key)
 		}
 	}
 	if !r.Corrupt {

@@ -168,20 +168,14 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		indexCall(view, e.Recorded)
 		return nil
 	}
-	var r row
-	data, found, err := view.Get(ctx, rows+string(n))
-	if err == nil && found {
-		err = op.Unmarshal(data, &r)
-	}
-	if err != nil {
-		return fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)
-	}
-	if r.Corrupt {
-		return nil
+	r, err := projections.Row[row](ctx, view, rows+string(n))
+	if err != nil || r.Corrupt {
+		return err
 	}
 	before := r.keys()
 	r.Corrupt = r.follow(e.Recorded, n) != nil
-	if data, err = op.Marshal(r); err != nil {
+	data, err := op.Marshal(r)
+	if err != nil {
 		return err
 	}
 	view.Set(rows+string(n), data)

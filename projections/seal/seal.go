@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/projections"
 )
@@ -26,12 +25,9 @@ const key = "state"
 
 // Apply implements projections.Projection.
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
-	s, uncommitted := view.Value(key).(seal.State)
-	if !uncommitted {
-		var err error
-		if s, err = stateOf(view.Get(ctx, key)); err != nil {
-			return err
-		}
+	s, err := projections.Row[seal.State](ctx, view, key)
+	if err != nil {
+		return err
 	}
 	s.Apply(&e.Recorded)
 	view.SetValue(key, s)
@@ -44,16 +40,9 @@ func Current(ctx context.Context, r *projections.Runner, ledger eventstore.Ledge
 		return s, err
 	}
 	err = r.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
-		s, err = stateOf(view.Get(ctx, key))
+		s, err = projections.Row[seal.State](ctx, view, key)
 		return err
 	})
 	s.Ledger = string(ledger)
-	return s, err
-}
-
-func stateOf(data []byte, found bool, err error) (s seal.State, _ error) {
-	if found && err == nil {
-		err = op.Unmarshal(data, &s)
-	}
 	return s, err
 }

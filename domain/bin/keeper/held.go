@@ -81,7 +81,8 @@ func (k *Keeper) watchAvailability(ctx context.Context) {
 	improved := now.hasImprovedSince(earlier)
 	for _, entry := range k.guestCache {
 		listed, known := guests[entry.vmid]
-		if unlocked := entry.locked && known && !listed.Locked; entry.isHeld() && (improved || unlocked) {
+		unlocked := entry.locked && known && !listed.Locked
+		if entry.isHeld() && (improved || unlocked) {
 			entry.woken, entry.backup = true, nil
 			entry.failures, entry.retryAt = 0, time.Time{} // restart the backoff, because the first try may be too early
 		}

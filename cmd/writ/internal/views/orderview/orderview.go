@@ -90,7 +90,7 @@ type update struct {
 }
 
 func (u update) followOrder(ctx context.Context, n op.Nonce, eventType string) error {
-	row, err := read[orderRow](ctx, u.view, orders+string(n))
+	row, err := projections.Row[orderRow](ctx, u.view, orders+string(n))
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (u update) followGuest(ctx context.Context, e eventstore.Recorded) error {
 // store replaces the stored statuses of some orders.
 func (u update) store(ctx context.Context, nonces ...op.Nonce) error {
 	for _, n := range nonces {
-		row, err := read[orderRow](ctx, u.view, orders+string(n))
+		row, err := projections.Row[orderRow](ctx, u.view, orders+string(n))
 		if err == nil && !row.Open { // the end of its request leads here again
 			row, err = u.fold(ctx, n)
 			u.view.SetValue(orders+string(n), row)
@@ -165,7 +165,7 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 		u.view.SetValue(guests+row.Guest, guest)
 	}
 	for _, other := range in.Others {
-		peer, err := read[orderRow](ctx, u.view, orders+string(other.Nonce))
+		peer, err := projections.Row[orderRow](ctx, u.view, orders+string(other.Nonce))
 		if err != nil {
 			return row, err
 		}
@@ -183,7 +183,7 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 
 // Record implements engine.StandingOrders. The status of an ended order only names the signers, which never change.
 func (u update) Record(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
-	known, err := read[[]string](ctx, u.view, signers+string(order))
+	known, err := projections.Row[[]string](ctx, u.view, signers+string(order))
 	if err != nil || len(known) > 0 {
 		return gate.StandingRecord{SignedBy: known}, err
 	}

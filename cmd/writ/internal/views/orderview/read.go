@@ -37,11 +37,11 @@ func Reader(runner *projections.Runner, ledger eventstore.Reader) func(context.C
 }
 
 // readUnchanged returns the stored orders that depend on none of the changed streams.
-func readUnchanged(ctx context.Context, view getter, nonces []op.Nonce, changed map[string]bool) (map[op.Nonce]request.Ended, error) {
+func readUnchanged(ctx context.Context, view projections.Getter, nonces []op.Nonce, changed map[string]bool) (map[op.Nonce]request.Ended, error) {
 	found, known := make(map[op.Nonce]request.Ended), map[string]guestRow{"": {}}
 	hasChanged := func(n op.Nonce) bool { return changed[n.Stream()] || changed[request.StreamPrefix+string(n)] }
 	for _, n := range nonces {
-		row, err := read[orderRow](ctx, view, orders+string(n))
+		row, err := projections.Row[orderRow](ctx, view, orders+string(n))
 		if _, isKnown := known[row.Guest]; err == nil && !isKnown {
 			known[row.Guest], err = readGuest(ctx, view, row.Guest)
 		}
@@ -57,26 +57,8 @@ func readUnchanged(ctx context.Context, view getter, nonces []op.Nonce, changed 
 	return found, nil
 }
 
-type getter interface {
-	Get(ctx context.Context, key string) ([]byte, bool, error)
-}
-
-// read returns the zero row for a missing key.
-func read[Row any](ctx context.Context, view getter, key string) (row Row, _ error) {
-	if changes, ok := view.(*projections.Changes); ok {
-		if uncommitted, ok := changes.Value(key).(Row); ok {
-			return uncommitted, nil
-		}
-	}
-	data, found, err := view.Get(ctx, key)
-	if found && err == nil {
-		err = op.Unmarshal(data, &row)
-	}
-	return row, err
-}
-
-func readGuest(ctx context.Context, view getter, stream string) (guestRow, error) {
-	row, err := read[guestRow](ctx, view, guests+stream)
+func readGuest(ctx context.Context, view projections.Getter, stream string) (guestRow, error) {
+	row, err := projections.Row[guestRow](ctx, view, guests+stream)
 	if row.Guest.Stream == "" {
 		row.Guest = bin.New(stream)
 	}

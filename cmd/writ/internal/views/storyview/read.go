@@ -58,7 +58,7 @@ func (r *reader) read(ctx context.Context, q audit.GuestQuery) {
 	if only := r.into.VMIDs(); len(only) > 0 {
 		r.label = vmidLabel(only[0])
 	}
-	r.into.Omitted, r.err = get[int](ctx, r.view, r.label.countKey())
+	r.into.Omitted, r.err = projections.Row[int](ctx, r.view, r.label.countKey())
 	chapters := scan[chapter](ctx, r, r.label.listKey(), q.Newest)
 	if q.Renamed {
 		chapters = append(chapters, scan[chapter](ctx, r, r.label.renamedKey(), all)...)
@@ -103,7 +103,7 @@ func (r *reader) addChapters(ctx context.Context, vmid int, chapters []chapter) 
 		}
 		r.into.Add(f)
 	}
-	h, err := get[head](ctx, r.view, headKey(vmid))
+	h, err := projections.Row[head](ctx, r.view, headKey(vmid))
 	if r.err = cmp.Or(r.err, err); h.Chapter.Number >= next {
 		r.into.Omit(vmid, time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC))
 	}

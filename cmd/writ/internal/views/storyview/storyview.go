@@ -88,13 +88,13 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	f, found := audit.GuestFactOf(&e.Recorded, e.DecodeOp)
 	var o order
 	if found && f.Order != "" && f.Intent == nil {
-		o, err = get[order](ctx, view, orderKey(f.Order))
+		o, err = projections.Row[order](ctx, view, orderKey(f.Order))
 		f.VMID = o.Chapter.VMID
 	}
 	if err != nil || !found || (f.VMID == 0 && !f.IsAboutAll()) {
 		return err
 	}
-	h, err := get[head](ctx, view, headKey(f.VMID))
+	h, err := projections.Row[head](ctx, view, headKey(f.VMID))
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (h *head) list(ctx context.Context, view *projections.Changes, f *audit.Gue
 		if slices.Contains(h.Labels, l) {
 			continue
 		}
-		count, err := get[int](ctx, view, l.countKey())
+		count, err := projections.Row[int](ctx, view, l.countKey())
 		if err != nil {
 			return err
 		}
@@ -163,22 +163,4 @@ func (h *head) list(ctx context.Context, view *projections.Changes, f *audit.Gue
 		h.Labels = append(slices.Clip(h.Labels), l)
 	}
 	return nil
-}
-
-type getter interface {
-	Get(ctx context.Context, key string) ([]byte, bool, error)
-}
-
-// get returns the zero value for a missing key.
-func get[T any](ctx context.Context, view getter, key string) (value T, err error) {
-	if changes, ok := view.(*projections.Changes); ok {
-		if value, ok := changes.Value(key).(T); ok {
-			return value, nil
-		}
-	}
-	data, found, err := view.Get(ctx, key)
-	if found && err == nil {
-		err = op.Unmarshal(data, &value)
-	}
-	return value, err
 }
