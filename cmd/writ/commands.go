@@ -48,6 +48,10 @@ func newRootCmd(c *console.Console) *cobra.Command {
 
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return apiclient.UseLoginKey(cmd) },
 	}
+	root.Long = root.Short + `
+
+The manual is at https://github.com/writ-pve/writ/tree/main/docs and, if you have installed
+a package, in /usr/share/doc/writ/docs.`
 	root.Version = readVersion().String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
@@ -90,7 +94,7 @@ func newDemoCmd(c *console.Console) *cobra.Command {
 		Use:   "demo",
 		Short: "See in ten seconds what writ does, on a simulated cluster",
 		Long: `Starts a simulated Proxmox VE cluster and the complete service in this process, connects them over
-HTTP on loopback, and plays nine scenes. Each one ends with claims that are checked against the
+HTTP on loopback, and plays eight scenes. Each one ends with claims that are checked against the
 simulated host's own account and the ledger, not against what the service says. The exit code is 0
 if all claims hold.
 

@@ -276,3 +276,12 @@ func TestNotifyTestTriesEveryRecipient(t *testing.T) {
 		}
 	})
 }
+
+func TestHelpSaysWhereTheManualIs(t *testing.T) {
+	t.Parallel()
+	help := mustRun(t, "--help")
+	folder := regexp.MustCompile(`/usr/share/[\w/]+`).FindString(help)
+	if !strings.Contains(read(t, repository+"/packaging/nfpm.yaml"), `docs/*.md", dst: `+folder+"/,") || !strings.Contains(help, "https://") {
+		t.Errorf("want the manual's address, and its folder in the package:\n%s", help)
+	}
+}

@@ -417,9 +417,9 @@ func (s *stage) demo() {
 	for i := 1; i < len(steps); i++ {
 		steps[i] += " --yes"
 	}
-	steps = append(steps, "! writ passkey confirm bob 0000-0000 --config writ.yaml")
+	steps = append(steps, "writ keep old-shop", "! writ passkey confirm bob 0000-0000 --config writ.yaml")
 	said := s.shell(strings.Join(steps, "\n"), "demo")
-	if !strings.Contains(said, "has all signatures that it needs") || !strings.Contains(said, "no new passkey with this number") {
+	if !strings.Contains(said, "enough people have signed") || !strings.Contains(said, "no new passkey with this number") {
 		s.t.Errorf("bob and carol approve: %s", said)
 	}
 }

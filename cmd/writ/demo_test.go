@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
@@ -78,7 +79,6 @@ var variable = []struct {
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UUID"},
 	{regexp.MustCompile(`demo/0123456789abcdef`), "demo/OTHER"},
 	{regexp.MustCompile(`\b[0-9a-f]{16}\b`), "LEDGER"},
-	{regexp.MustCompile(`writ approve [0-9a-f]{8}…`), "writ approve NONCE…"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d\s+\d\d:\d\d:\d\d\s+UTC`), "DATE"},
 	{regexp.MustCompile(`\b1\d{9}\b`), "UNIXTIME"},
 	// Where the lines break depends on the date.
@@ -130,6 +130,7 @@ func TestDemoKeep(t *testing.T) {
 		URL   string            `json:"url"`
 		Page  string            `json:"page"`
 		Links map[string]string `json:"links"`
+		Token string            `json:"token_file"`
 	}
 	kinds := make(map[string]int)
 	for dec := d.start(); said.Type != "keeping"; kinds[said.Type]++ {
@@ -140,7 +141,7 @@ func TestDemoKeep(t *testing.T) {
 			t.Error("the summary says that a claim failed")
 		}
 	}
-	if kinds["scene"] != 9 || kinds["event"] != 12 || kinds["claim"] < 25 || kinds["summary"] != 1 {
+	if kinds["scene"] != 8 || kinds["event"] != 8 || kinds["claim"] < 25 || kinds["summary"] != 1 {
 		t.Errorf("%v objects, want all scenes, the four events of each op that is followed, at least 25 claims, and a summary", kinds)
 	}
 	resp, err := http.Get(said.URL + "/healthz") //nolint:noctx // the server ends with the test
@@ -153,7 +154,23 @@ func TestDemoKeep(t *testing.T) {
 	if who.Name != "bob" || who.Person != "bob" || !strings.HasPrefix(said.Page, "http://localhost:") {
 		t.Errorf("bob's link at %s signs in %+v", said.Page, who)
 	}
+	wantOneRequestWithUndo(t, client.Client{URL: said.URL, Token: strings.TrimSpace(read(t, said.Token))}, said.Token)
 	_ = d.Process.Signal(os.Interrupt)
 	_ = d.Wait() // the exit code is checked below
 	d.wantEnd(console.ExitOK)
+}
+
+// wantOneRequestWithUndo checks that the demo has left no warning, and one request whose guest can be kept.
+func wantOneRequestWithUndo(t *testing.T, c client.Client, tokenFile string) {
+	t.Helper()
+	status, err := c.Status(t.Context())
+	must(t, err)
+	if len(status.Attention) > 0 {
+		t.Errorf("got %+v, want nothing that needs attention", status.Attention)
+	}
+	at := []string{"--url", c.URL, "--token-file", tokenFile}
+	if bin := mustRun(t, append([]string{"bin", "--json"}, at...)...); strings.Count(bin, "\n") != 1 || !strings.Contains(bin, "old-shop") {
+		t.Errorf("want only old-shop in the recycle bin:\n%s", bin)
+	}
+	mustRun(t, append([]string{"keep", "old-shop"}, at...)...)
 }

@@ -46,7 +46,7 @@ func parseExport(t *testing.T, export []byte) (events []exportedEvent) {
 	return events
 }
 
-// demoLedger runs the demo and returns its events. The demo keeps its only guest that waits, so a second one is destroyed.
+// demoLedger runs the demo and returns its events. The demo destroys no guest from the recycle bin, so this function does.
 func demoLedger(t *testing.T) []exportedEvent {
 	t.Helper()
 	d := newDemo(t, "--keep", "--json")

@@ -51,21 +51,27 @@ func TestWithSubscribersFollowRequest(t *testing.T) {
 		Stream: "settling-" + destroyed, Type: "ResolutionSigned", Data: []byte(`{}`),
 		Metadata: fmt.Appendf(nil, `{"$correlationId":%q}`, destroyed),
 	})
+	standing, _ := events[slices.IndexFunc(events, func(e exportedEvent) bool { return e.Type == "StandingUsed" })].members(t)["nonce"].(string)
+	summaries := map[string]string{
+		destroyed: "  scratch (111) was destroyed at the request of alice, approved by bob, carol",
+		standing:  "  worker-1 (107) was destroyed at the request of controller@pve!scaler, under a standing order of bob, carol",
+	}
 	ready, interrupt := startEventstore(t, "--store", filepath.Join(t.TempDir(), "events"), "--create", "--writable")
 	defer interrupt()
 	lines := replay(t, ready.URL, events)
 
 	want := make(map[string][]string)
 	for nonce, types := range map[string]string{
-		kept:      "ClientOrdered StandingUsed WaitDrafted RequestMade WaitBegan OpVoided GuestKept MarksRemoved RequestWithdrawn",
+		kept:      "ClientOrdered WaitDrafted RequestMade RequestApproved WaitBegan OpVoided GuestKept MarksRemoved RequestWithdrawn",
+		standing:  "ClientOrdered StandingUsed OpSucceeded",
 		destroyed: "RequestMade RequestApproved Released OpLaunching OpVolumesSeen OpSucceeded Destroyed ResolutionSigned",
 	} {
 		var found []string
 		for i, e := range events {
 			if bytes.Contains(slices.Concat([]byte(e.Stream), e.Data, e.Metadata), []byte(nonce)) {
 				want[nonce], found = append(want[nonce], lines[i]), append(found, e.Type)
-				if nonce == destroyed && e.Type == "OpSucceeded" && e.Stream == "op-"+nonce {
-					want[nonce] = append(want[nonce], "  scratch (111) was destroyed at the request of alice, approved by bob, carol")
+				if e.Type == "OpSucceeded" && e.Stream == "op-"+nonce {
+					want[nonce] = append(want[nonce], summaries[nonce])
 				}
 			}
 		}

@@ -90,10 +90,13 @@ func (w *world) deleteRequests(vmid int) int {
 
 // effectsText describes what happened on the host in this scene.
 func (w *world) effectsText() string {
+	verbs := map[cluster.EffectKind]string{
+		cluster.GuestDestroyed: "destroyed", cluster.GuestSetAside: "set aside", cluster.GuestKept: "put back",
+	}
 	var words []string
 	for _, e := range w.effects() {
-		if e.Kind == cluster.GuestDestroyed {
-			words = append(words, fmt.Sprintf("VM %d %q destroyed", e.VMID, e.Name))
+		if verb, ok := verbs[e.Kind]; ok {
+			words = append(words, fmt.Sprintf("VM %d %q %s", e.VMID, e.Name, verb))
 		}
 	}
 	if len(words) == 0 {

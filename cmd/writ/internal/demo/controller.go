@@ -23,19 +23,18 @@ const controllerID = "controller@pve!scaler"
 // and repeats its delete.
 type controller struct {
 	url    string // the host's, or the gateway's
-	id     string // of its API token
 	secret string
 	client *http.Client
 	vmid   int
 }
 
 // addController creates a controller with its own API token.
-func addController(sim *pvesim.Sim, id, at string, client *http.Client, vmid int) (controller, error) {
-	userid, _, _ := strings.Cut(id, "!")
+func addController(sim *pvesim.Sim, at string, client *http.Client, vmid int) (controller, error) {
+	userid, _, _ := strings.Cut(controllerID, "!")
 	sim.AddUser(userid, "")
 	sim.Grant("/", userid, "PVEAdmin", true)
-	secret, err := sim.AddToken(id, pvesim.Token{})
-	return controller{url: at, id: id, secret: secret, client: client, vmid: vmid}, err
+	secret, err := sim.AddToken(controllerID, pvesim.Token{})
+	return controller{url: at, secret: secret, client: client, vmid: vmid}, err
 }
 
 // makeMachine creates the machine that the controller deletes later.
@@ -91,7 +90,7 @@ func (c controller) call(ctx context.Context, method, path string, form url.Valu
 	if err != nil {
 		return reply{}, err
 	}
-	req.Header.Set("Authorization", "PVEAPIToken="+c.id+"="+c.secret)
+	req.Header.Set("Authorization", "PVEAPIToken="+controllerID+"="+c.secret)
 	if form != nil {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}

@@ -53,7 +53,8 @@ func TestDemoClaimsCanFail(t *testing.T) {
 		{"next machine destroyed by a retry", 5, destroyBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
 		{"next machine loses a disk", 5, editBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
 		{"late delete passes the gateway", 5, deleteBehind("/nodes/pve1/qemu/107"), "the host was asked to destroy VM 107 once"},
-		{"guest destroyed while it waited", 7, destroyBehind(201), "VM 201 still exists, with all its disks"},
+		{"kept guest destroyed", 0, destroyBehind(201), "VM 201 still exists, with all its disks"},
+		{"undone removal reaches the host", 0, deleteBehind("/nodes/pve1/qemu/201"), "the host was never asked to destroy VM 201"},
 		{"effect without an op", last, destroyBehind(104), "every change on the host came from a recorded op"},
 	}
 	for _, tt := range cases {

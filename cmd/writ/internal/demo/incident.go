@@ -44,7 +44,7 @@ func sceneReused() scene {
 				return err
 			}
 			w.show.say("bob and carol sign a standing order: the controller may destroy what it has made")
-			c, err := addController(w.sim, controllerID, w.service.GatewayURL, w.client, vmid)
+			c, err := addController(w.sim, w.service.GatewayURL, w.client, vmid)
 			if err != nil {
 				return err
 			}
@@ -201,7 +201,7 @@ func (w *world) withoutWrit(ctx context.Context, vmid int) (i incident, err erro
 		return i, err
 	}
 	defer func() { err = errors.Join(err, server.Close()) }()
-	c, err := addController(sim, controllerID, server.URL, w.client, vmid)
+	c, err := addController(sim, server.URL, w.client, vmid)
 	if err != nil {
 		return i, err
 	}
@@ -213,24 +213,21 @@ func (w *world) withoutWrit(ctx context.Context, vmid int) (i incident, err erro
 
 // letDestroyItsOwn adds a standing order for the controller's own machines.
 func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
-	return w.letDestroy(ctx, signedop.StandingOrder{
-		Client: controllerID,
-		Only:   signedop.Only{Own: true},
-		Reason: "OPS-125: the controller scales down automatically",
-	})
-}
-
-// letDestroy completes and adds a standing order to destroy guests.
-func (w *world) letDestroy(ctx context.Context, s signedop.StandingOrder) (op.Nonce, error) {
 	now := w.show.now().UTC().Truncate(time.Second)
-	s.Version = signedop.StandingOrderVersion
-	s.Nonce = writfile.NewNonce()
-	s.Audience = w.site.Audience()
-	s.Classes, s.Limits = []op.Class{op.GuestDestroy}, []signedop.Limit{{Ops: 20, Per: "1h"}}
-	s.Role = "operator"
-	s.RequestedBy = "alice"
-	s.NotBefore = now
-	s.ExpiresAt = now.Add(time.Hour)
+	s := signedop.StandingOrder{
+		Version:     signedop.StandingOrderVersion,
+		Nonce:       writfile.NewNonce(),
+		Audience:    w.site.Audience(),
+		Client:      controllerID,
+		Classes:     []op.Class{op.GuestDestroy},
+		Only:        signedop.Only{Own: true},
+		Limits:      []signedop.Limit{{Ops: 20, Per: "1h"}},
+		Role:        "operator",
+		RequestedBy: "alice",
+		Reason:      "OPS-125: the controller scales down automatically",
+		NotBefore:   now,
+		ExpiresAt:   now.AddDate(0, 0, 90), // the page warns of an order that expires soon
+	}
 	signed, err := signedop.SealStandingOrder(s, w.signers("bob", "carol")...)
 	if err != nil {
 		return "", err

@@ -27,11 +27,11 @@ type playground struct {
 
 type personLink struct{ name, link string }
 
-// openPlayground creates two machines, requests the destruction of one, and creates links to sign in.
+// openPlayground creates two machines, requests the removal of one, and creates links to sign in.
 func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 	p.spare = 111
 	for _, g := range []pvesim.Guest{
-		{VMID: 110, Name: "old-shop", Node: "pve1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""}},
+		{VMID: 210, Name: "old-shop", Node: "pve1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""}},
 		{VMID: p.spare, Name: "scratch", Node: "pve2", Disks: []string{"local-lvm:8"}, MACs: []string{""}},
 	} {
 		if _, err := w.sim.AddGuest(g); err != nil {
@@ -39,11 +39,14 @@ func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 		}
 	}
 	p.waits, err = w.request(ctx, w.scriptToken, "", map[string]any{
-		"intent": op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 110}}},
+		"intent": op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 210}}},
 		"reason": "OPS-130: the new shop has been live for a month",
 	})
 	if err != nil || p.waits.Nonce == "" {
 		return p, fmt.Errorf("nothing was left to sign: %s %s: %w", p.waits.Reason, p.waits.Detail, err)
+	}
+	if _, err := w.awaitBin(ctx, p.waits.Nonce); err != nil {
+		return p, err
 	}
 	u, err := url.Parse(w.base)
 	if err != nil {

@@ -11,82 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
-
-// sceneClicked has a person click Remove on Proxmox VE's own page, and two others approve.
-func sceneClicked() scene {
-	var wiki pvesim.Guest
-	var asked, own requested
-	var early int
-	var waiting, ended string
-	return scene{
-		title: "Click Remove in Proxmox VE, approve on the phone",
-		story: "alice has opened Proxmox VE's own page through writ's gateway, and clicks Remove for VM 109\n" +
-			"\"old-wiki\". writ holds the call back until two colleagues have approved.",
-		play: func(ctx context.Context, w *world) (err error) {
-			if wiki, err = mustGuest(w, 109); err != nil {
-				return err
-			}
-			p, err := w.openPage(ctx, "alice")
-			if err != nil {
-				return err
-			}
-			var upid string
-			path := "/nodes/" + wiki.Node + "/qemu/109?purge=0&destroy-unreferenced-disks=0"
-			if err := p.call(ctx, http.MethodDelete, path, "", &upid); err != nil {
-				return err
-			}
-			if asked, err = w.waitingRequest(ctx); err != nil {
-				return err
-			}
-			if waiting, err = p.status(ctx, upid); err != nil {
-				return err
-			}
-			w.show.say("alice clicks Remove. Her list of tasks says: %s", waiting)
-			w.show.say("bob and carol read: %s", asked.Reason)
-			if own, err = w.approve(ctx, w.token, asked, "alice"); err != nil {
-				return err
-			}
-			following, stop := context.WithTimeout(ctx, 30*time.Second)
-			defer stop()
-			shown := w.follow(following, asked.Nonce)
-			if _, err := w.approve(ctx, w.token, asked, "bob"); err != nil {
-				return err
-			}
-			early = w.deleteRequests(109)
-			w.show.say("both approve, each with their own passkey or SSH key")
-			if _, err := w.approve(ctx, w.token, asked, "carol"); err != nil {
-				return err
-			}
-			if err := <-shown; err != nil {
-				return fmt.Errorf("follow the ledger: %w", err)
-			}
-			if ended, err = p.status(ctx, upid); err != nil {
-				return err
-			}
-			w.row("destroy VM 109, by a click on Remove", "approved by two", w.effectsText())
-			return nil
-		},
-		claims: func(ctx context.Context, w *world) ([]claim, error) {
-			o, err := w.onRecord(ctx, asked.Nonce)
-			if err != nil {
-				return nil, err
-			}
-			return []claim{
-				claimEqual("the page said what the task waits for", strings.HasPrefix(waiting, "waiting for approval: "), true),
-				claimEqual("alice can't approve her own click", own.Reason, "self-approval"),
-				claimEqual("after one approval, no change was sent to the host", early, 0),
-				claimEqual("after the second approval, the machine was destroyed exactly once", w.destroyed(wiki), 1),
-				claimEqual("the page's task ended with OK", ended, "OK"),
-				claimEqual("the ledger records the success, and its hash chain is intact", o.State.String(), op.StateSucceeded.String()),
-			}, nil
-		},
-	}
-}
 
 // A page is Proxmox VE's own page in a browser.
 type page struct {
@@ -142,24 +70,6 @@ func (p page) call(ctx context.Context, method, path, form string, data any) err
 		return errors.New(got.Message)
 	}
 	return json.Unmarshal(got.Data, data)
-}
-
-// status returns a task's status from the page's list.
-func (p page) status(ctx context.Context, upid string) (string, error) {
-	for {
-		var rows []struct{ UPID, Status string }
-		if err := p.call(ctx, http.MethodGet, "/cluster/tasks", "", &rows); err != nil {
-			return "", err
-		}
-		for _, row := range rows {
-			if row.UPID == upid && row.Status != "" {
-				return strings.TrimPrefix(row.Status, "WARNINGS: "), nil
-			}
-		}
-		if err := (clock.System{}).Wait(ctx, 20*time.Millisecond); err != nil {
-			return "", fmt.Errorf("the page doesn't show the state of task %s: %w", upid, err)
-		}
-	}
 }
 
 // waitingRequest waits for a request that needs approval.

@@ -18,8 +18,8 @@ import (
 // allScenes returns new scenes in order. They keep state for their claims.
 func allScenes() []scene {
 	return []scene{
-		sceneClicked(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(),
-		sceneReused(), sceneCrash(), sceneRegret(), sceneAccount(),
+		sceneUndone(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(),
+		sceneReused(), sceneCrash(), sceneAccount(),
 	}
 }
 
@@ -56,7 +56,7 @@ func sceneUnsigned() scene {
 			if err != nil {
 				return nil, err
 			}
-			ops = slices.DeleteFunc(ops, func(o op.Op) bool { return o.Started.Target.Guest.VMID != 105 })
+			ops = slices.DeleteFunc(ops, func(o op.Op) bool { return o.Started == nil || o.Started.Target.Guest.VMID != 105 })
 			reasons, err := w.refusals(ctx)
 			if err != nil {
 				return nil, err

@@ -80,6 +80,7 @@ func (s *show) opening(w *world) {
 		"serves the cluster's API to tools and browsers\n  ledger   %s, records each step before the next begins\n",
 		w.server.URL, w.base, w.service.GatewayURL, w.site.Ledger)
 	s.printf("  policy   two of alice, bob and carol must sign; the requester doesn't count\n")
+	s.printf("           VMs 200-299 wait in the recycle bin for 14 days; the others are destroyed at once\n")
 }
 
 func (s *show) scene(n int, sc scene) {
@@ -210,13 +211,14 @@ func (s *show) keepingInContainer(w *world, p playground) {
 }
 
 func (s *show) waiting() {
-	s.printf("alice's script wants to destroy VM 110 \"old-shop\". The request waits for bob and carol.\n")
-	s.printf("Approve it in another terminal:\n\n")
+	s.printf("alice's script has removed VM 210 \"old-shop\". It waits in the recycle bin for bob and carol.\n")
+	s.printf("Approve the removal in another terminal, and then undo it:\n\n")
 }
 
 func (s *show) approving(p playground) {
 	s.printf("  writ approve %s --key bob.key\n", p.waits.Nonce[:8])
-	s.printf("  writ approve %s --key carol.key\n\n", p.waits.Nonce[:8])
+	s.printf("  writ approve %s --key carol.key\n", p.waits.Nonce[:8])
+	s.printf("  writ keep old-shop\n\n")
 }
 
 func (s *show) webPage(p playground) {

@@ -126,7 +126,7 @@ func (w *world) startCluster() error {
 	}
 	w.sim = sim
 	w.onClose(func() error { sim.Close(); return nil })
-	for i, name := range []string{"build-7", "web-3", "cache-2", "", "sandbox", "old-wiki"} {
+	for i, name := range []string{"build-7", "web-3", "cache-2", "", "sandbox"} {
 		if name == "" {
 			continue // 107 is for the incident's controller
 		}
@@ -138,12 +138,8 @@ func (w *world) startCluster() error {
 			return err
 		}
 	}
-	thumbnails := pvesim.Guest{VMID: 202, Name: "thumbnails", Node: "pve1", Disks: []string{"local-lvm:8"}, MACs: []string{""}}
-	if _, err := sim.AddGuest(thumbnails); err != nil {
-		return err
-	}
 	if _, err := sim.AddGuest(pvesim.Guest{
-		VMID:        201,
+		VMID:        photosVMID,
 		Name:        "photos",
 		Node:        "pve1",
 		Description: "All of them since 2004",
@@ -152,7 +148,7 @@ func (w *world) startCluster() error {
 	}); err != nil {
 		return err
 	}
-	sim.EditGuest(201, map[string]string{"onboot": "1"})
+	sim.EditGuest(photosVMID, map[string]string{"onboot": "1"})
 	if w.server, err = sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", EachNode: true}); err != nil {
 		return err
 	}
@@ -222,6 +218,7 @@ func (w *world) writeConfig() error {
     holders: [alice, bob, carol]
     quorum: 2
     max_lifetime: 24h
+    max_standing_lifetime: 90d
     allow:
       - classes: [guest-destroy]
         on: {vmids: [100-199]}
@@ -229,7 +226,6 @@ func (w *world) writeConfig() error {
       - classes: [guest-destroy]
         on: {vmids: [200-299]}
         undo: 14d
-        standing_undo: true
 `)
 	w.token, w.scriptToken = string(writfile.NewNonce()), string(writfile.NewNonce())
 	var config strings.Builder
