@@ -38,16 +38,16 @@ func TestReadmePictures(t *testing.T) {
 			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser,
 			"WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password, "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
 		}
-	}, emptyPolicy, "alice")
+	}, emptyPolicy, "alice", "ben")
 	s.addGuest(pvesim.Guest{
 		Kind: pvesim.QEMU, VMID: 105, Name: "web-1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""},
 	})
 	s.Sim.AddUser("ben@pve", nodePassword)
 	s.Sim.Grant("/", "ben@pve", "Administrator", true)
 	alice := s.signsIn("alice")
-	s.enforce(people(alice.enrols()) + `roles:
+	s.enforce(people(alice.enrols(), s.signsIn("ben").enrols()) + `roles:
   operator:
-    holders: [alice]
+    holders: [alice, ben]
     quorum: 1
     max_lifetime: 7d
     allow: [{classes: [guest-destroy], on: {vmids: [100-199]}, undo: 14d}]
