@@ -288,6 +288,26 @@ func TestTestVariablesAreIgnored(t *testing.T) {
 	}
 }
 
+func TestKubernetesServiceLinksAreIgnored(t *testing.T) {
+	t.Parallel()
+	path := writtest.File(t, "writ.yaml", writtest.Config)
+	for _, service := range []string{"WRIT_", "WRIT_GATEWAY_"} {
+		for _, link := range []string{
+			"SERVICE_HOST=192.0.2.1", "SERVICE_PORT=7420", "SERVICE_PORT_WEB_PAGE=7420", "PORT=tcp://192.0.2.1:7420",
+			"PORT_7420_TCP=tcp://192.0.2.1:7420", "PORT_7420_TCP_PROTO=tcp", "PORT_7420_TCP_PORT=7420", "PORT_514_UDP_ADDR=192.0.2.1",
+		} {
+			if _, err := Load(path, []string{service + link}); err != nil {
+				t.Errorf("%s: %v", service+link, err)
+			}
+		}
+	}
+	for _, typo := range []string{"WRIT_PORT=8080", "WRIT_SERVE_PORT=8080", "WRIT_SERVICE_URL=x", "WRIT_X=WRIT_SERVICE_HOST=x"} {
+		if _, err := Load(path, []string{typo}); err == nil {
+			t.Errorf("%s is accepted, although it has no effect", typo)
+		}
+	}
+}
+
 // They come from files saved on Windows, or from echo. The line end is invisible, and changes a
 // password.
 func TestVariablesWithLineEndsAreRejected(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"encoding"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -33,6 +34,10 @@ const (
 	CIVariable        = EnvPrefix + "CI"         // has no effect; released versions tolerate it
 	TestPrefix        = EnvPrefix + "TEST_"      // what only tests read
 )
+
+// serviceLink matches the variables that Kubernetes sets in every pod for a Service named writ or writ-SOMETHING.
+// It doesn't match WRIT_PORT=8080, which is a mistaken attempt to set the port.
+var serviceLink = regexp.MustCompile(`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)\w*=)`)
 
 // ApplyEnviron overrides the file's values with those of the environment. It returns the key that
 // each variable has set. Unknown WRIT_ variables are errors, as they would have no effect.
@@ -65,6 +70,9 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 			continue
 		}
 		i := slices.IndexFunc(keys, func(k environKey) bool { return k.variable == name })
+		if i < 0 && serviceLink.MatchString(kv) {
+			continue
+		}
 		if i < 0 {
 			return nil, &files.YAMLError{Path: name, Why: "there is no such key in the configuration", Hint: suggestVariable(name, keys)}
 		}
