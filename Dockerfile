@@ -4,21 +4,23 @@
 #   docker build -t writ:local --build-arg COMMIT=$(git rev-parse HEAD) --build-arg DATE=$(git log -1 --format=%cI) .
 #   docker run --rm writ:local version
 #
-# Without these arguments, the program only knows its version number. Docker before 23.0 also needs DOCKER_BUILDKIT=1.
+# Without these arguments, the program only knows its version number.
+#
+# Use nothing that needs BuildKit, such as cache mounts. Without the plugin buildx, Compose 5 uses the classic builder.
 
 # The workflows and .ci/package read the version of Go from this line. packaging/compose-services.yml names the same image.
-FROM golang:1.26.11 AS build
+FROM golang:1.26.12 AS build
 # Exactly this Go, no other fetched while building.
-ENV GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 GOCACHE=/go/cache
+ENV GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0
 WORKDIR /src
+# A new commit reuses this layer, unless its modules have changed.
+COPY go.mod go.sum ./
+RUN go mod download
 COPY . .
 ARG COMMIT
 ARG DATE
-# With these caches, a new commit only compiles what it changes.
-RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \
-    go build -trimpath -buildvcs=false -ldflags="-s -w -X main.commit=$COMMIT -X main.date=$DATE" -o /out/writ ./cmd/writ
-RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \
-    go run ./internal/notices ./cmd/writ >/out/NOTICES.txt
+RUN go build -trimpath -buildvcs=false -ldflags="-s -w -X main.commit=$COMMIT -X main.date=$DATE" -o /out/writ ./cmd/writ
+RUN go run ./internal/notices ./cmd/writ >/out/NOTICES.txt
 # A new volume takes owner and mode from the folder that it covers. COPY creates its target with mode
 # 0755, and keeps the modes of what is in it.
 RUN mkdir /out/lib && mkdir -m 0700 /out/lib/writ

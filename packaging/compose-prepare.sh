@@ -44,7 +44,7 @@ elif [ -n "$found" ]; then
   kind=manual
 elif in_use home-marker || is_file clone/shell.token; then
   fail 'The volume home-marker or the file shell.token shows an installation of the profile home, so no new stack is made.' \
-    'To use that installation, run: echo COMPOSE_PROFILES=home >>.env'
+    'To use that installation, set COMPOSE_PROFILES=home in .env.'
 elif in_use cluster-marker; then
   fail 'The volume cluster-marker shows an installation of the profile cluster, so no new stack is made.' \
     'Use the clone that has its secrets, with COMPOSE_PROFILES=cluster in .env.'

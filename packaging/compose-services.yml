@@ -90,7 +90,7 @@ services:
   prepare:
     <<: *owner
     # The build downloads this image anyway. It has openssl, because Debian's ca-certificates depends on that.
-    image: golang:1.26.11
+    image: golang:1.26.12
     profiles: [database, setup]
     working_dir: /mnt
     entrypoint:
@@ -163,7 +163,7 @@ services:
       - setup
       - --start
       - |-
-        echo COMPOSE_PROFILES=home >>.env
+        # First set COMPOSE_PROFILES=home in .env.
         docker compose run --rm writ-home token create shell --scope read,request,submit --out shell.token
         docker compose up -d --wait writ-home
         docker compose cp writ-home:/var/lib/writ/shell.token .

@@ -252,11 +252,11 @@ func TestComposeProfilesAreComplete(t *testing.T) {
 func TestComposeLeadsToTheRightProfile(t *testing.T) {
 	t.Parallel()
 	c, _ := readCompose(t)
-	if !strings.Contains(strings.Join(c.Services["setup"].Command, "\n"), "echo COMPOSE_PROFILES=home >>.env\n") {
+	if !strings.Contains(strings.Join(c.Services["setup"].Command, "\n"), "COMPOSE_PROFILES=home in .env") {
 		t.Error("after setup, docker compose down leaves writ-home running")
 	}
 	for _, profile := range []string{"home", "cluster", "sim"} {
-		if !strings.Contains(containersPage(t), "echo COMPOSE_PROFILES="+profile+" >>.env") {
+		if !strings.Contains(containersPage(t), "`COMPOSE_PROFILES="+profile+"` in `.env`") {
 			t.Errorf("the page doesn't select the profile %s", profile)
 		}
 	}
@@ -490,11 +490,11 @@ func TestDockerfileIsComplete(t *testing.T) {
 	if !regexp.MustCompile(`(?m)^RUN .*mkdir -m 0700 /out/lib/writ\n(?s:.*)^COPY --from=build --chown=65532:65532 /out/lib /var/lib$`).Match(text) {
 		t.Error("other users can enter the folder of the ledger")
 	}
-	build := regexp.MustCompile(`(?s)\n((?:ARG [A-Z]+\n)+)# [^\n]*\nRUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \\\n    (go build [^\n]*)\n.*\nFROM scratch\n((?:ARG [A-Z]+\n)+)`).FindSubmatch(text)
+	build := regexp.MustCompile(`(?s)\n((?:ARG [A-Z]+\n)+)RUN (go build [^\n]*)\n.*\nFROM scratch\n((?:ARG [A-Z]+\n)+)`).FindSubmatch(text)
 	if build == nil {
 		t.Fatal("the Dockerfile has no go build with arguments, which the image's labels have too")
 	}
-	notices := regexp.MustCompile(`(?m)^    (go run \S+/notices .*) >/out/NOTICES.txt\n(?s:.*)^COPY --from=build /out/NOTICES.txt `).FindSubmatch(text)
+	notices := regexp.MustCompile(`(?m)^RUN (go run \S+/notices .*) >/out/NOTICES.txt\n(?s:.*)^COPY --from=build /out/NOTICES.txt `).FindSubmatch(text)
 	if notices == nil {
 		t.Fatal("the image lacks the licences of the program's parts")
 	}

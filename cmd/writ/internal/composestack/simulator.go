@@ -21,7 +21,7 @@ import (
 func enterSimulator() error {
 	for _, key := range []string{"WRIT_HOST_PROXMOX_URL", "WRIT_HOST_PROXMOX_NODES"} {
 		if value, ok := os.LookupEnv(key); ok {
-			return fmt.Errorf("%s is %q, but this ledger belongs to the simulator. Remove that setting, and run:\n%s",
+			return fmt.Errorf("%s is %q, but this ledger belongs to the simulator. Remove that setting, %s",
 				key, value, stepsToRealHost)
 		}
 	}
@@ -56,7 +56,7 @@ func (s *stack) serveSimulator(ctx context.Context, args []string) (err error) {
 	}
 	s.Say("writ is running on a SIMULATED cluster. Nothing that it destroys is real.")
 	s.printAddresses(url.UserPassword(db.Username, string(password)))
-	s.Say("\nTo use a real host:\n%s\n", stepsToRealHost)
+	s.Say("\nTo use a real host, %s\n", stepsToRealHost)
 	if err := s.run(ctx, s.Err, "token", "create", "alice", "--web"); err != nil {
 		return err
 	}

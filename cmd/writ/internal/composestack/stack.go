@@ -30,7 +30,7 @@ const (
 	setupCommand = "docker compose run --rm writ setup"
 	// A container that was started before setup is still waiting for its next restart, so startCommand replaces it.
 	startCommand    = "docker compose up -d --wait --force-recreate writ"
-	stepsToRealHost = "  echo SIMULATOR=no >>.env\n  " + setupCommand + "\n  " + startCommand
+	stepsToRealHost = "add the line SIMULATOR=no to the file .env, and run:\n  " + setupCommand + "\n  " + startCommand
 )
 
 const inviteHint = "To approve on the page, make a passkey: docker compose exec writ writ invite YOUR-NAME"
@@ -78,7 +78,7 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 		args = []string{"healthcheck", "--url=http://" + strings.Replace(os.Getenv("WRIT_LISTEN"), "0.0.0.0", "127.0.0.1", 1)}
 	case "setup":
 		if s.kind == simulated {
-			return errors.New("this ledger belongs to the simulator. To set up a real host with a new ledger, run:\n" + stepsToRealHost)
+			return errors.New("this ledger belongs to the simulator. To set up a real host with a new ledger, " + stepsToRealHost)
 		}
 		if err := s.checkVolumes(ctx); err != nil && !slices.Contains(args, "--undo") {
 			return err
