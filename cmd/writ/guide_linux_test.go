@@ -3,6 +3,9 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
@@ -63,6 +67,21 @@ func runSubscriber(m *servicetest.World, command string) (said string) {
 	return said
 }
 
+// impatientProxy returns the address of a proxy that fails the test if a call could outlast nginx's default timeout.
+func impatientProxy(t *testing.T, service string) string {
+	t.Helper()
+	target, err := url.Parse(service)
+	must(t, err)
+	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		if wait, _ := time.ParseDuration(r.In.URL.Query().Get("wait")); wait >= time.Minute {
+			t.Errorf("%s would time out behind a proxy", r.In.URL)
+		}
+		r.SetURL(target)
+	}})
+	t.Cleanup(proxy.Close)
+	return proxy.URL
+}
+
 func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	needTools(t, "bash", "curl", "timeout", "openssl", "node")
@@ -83,11 +102,13 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 	t.Helper()
 	guide := read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md"))
 	inNode, subscriber := read(t, filepath.Join(repository, "docs/examples/order-node/order.mjs")), strings.Join(subscribe, " ")
+	authority := filepath.Join(makeSecrets(t), "ca.crt")
 	s := newLonelySite(t, "--no-guest=false", "--recycle-bin", "1s")
 	mailServer, mail := writtest.MailServer(t)
 	guests := s.Sim.Guests()
 	guest := guests[slices.IndexFunc(guests, func(g pvesim.Guest) bool { return g.Name == "writ-first-order" })]
 	here := strings.NewReplacer(
+		"/etc/pve/pve-root-ca.pem", authority,
 		"https://writ.example.org:7420", s.Conf.Serve.URL, "mail.example.org:587", mailServer, " 9000 ", fmt.Sprintf(" %d ", guest.VMID),
 	)
 	var said string
@@ -101,7 +122,11 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 			}
 		case orders:
 			args, _, _ = strings.Cut(args, "\n")
-			said += paste(s, program+args)
+			refusal := strings.TrimSpace(paste(s, "! "+program+args+"-renamed"))
+			if strings.ContainsAny(refusal, "\n{") || !strings.Contains(refusal, "another name") {
+				t.Errorf("want one line that explains the refusal:\n%s", refusal)
+			}
+			said += paste(s, "WRIT_URL="+impatientProxy(t, s.Conf.Serve.URL)+" "+program+args)
 		case subscribes:
 			said += runSubscriber(s, subscriber+checkpoint)
 		default:
@@ -117,8 +142,8 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 		t.Errorf("got the mail\n%s", text)
 	}
 	const wrongPassword = `env SUBSCRIBE_TO="${SUBSCRIBE_TO/reader:/reader:x}" `
-	if said := runSubscriber(s, wrongPassword+subscriber+" other"); strings.Contains(said, "caught up") {
-		t.Errorf("a wrong password reads the ledger:\n%s", said)
+	if said := runSubscriber(s, wrongPassword+subscriber+" other"); strings.Contains(said, "caught up") || strings.Contains(said, "    at ") {
+		t.Errorf("want a refusal of the wrong password, without a stack trace:\n%s", said)
 	}
 }
 

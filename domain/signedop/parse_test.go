@@ -135,6 +135,7 @@ func documentCases() []malformedCase {
 			`"requested_by":"alice","reason":"OPS-123: retire web-3"`, "document", "not in the canonical form",
 		},
 		{"an escape that is not needed", `retire`, `\u0072etire`, "document", "not in the canonical form"},
+		{"an escaped umlaut", `retire`, `M\u00fcller`, "document", "no escapes"},
 		{"an unknown member", `{"audience"`, `{"also":1,"audience"`, "also", "no such member"},
 		{"an unknown member within", `{"node":"pve1"}`, `{"node":"pve1","tag":"x"}`, "target.tag", "no such member"},
 		{"a member in another case", `"class"`, `"Class"`, "class", "missing"},

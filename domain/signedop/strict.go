@@ -148,8 +148,8 @@ func sameForm(what string, data, canonical []byte) error {
 		at++
 	}
 	return malformed(what,
-		"byte %d: not in the canonical form of RFC 8785 (sorted members, no white space, shortest strings and numbers, "+
-			"nothing empty that may be left out)", at)
+		"byte %d: not in the canonical form of RFC 8785 (sorted members, no white space, shortest numbers, "+
+			"no escapes except for quotes, backslashes and control characters, nothing empty that may be left out)", at)
 }
 
 // errTimeForm is the error for an invalid time.

@@ -168,7 +168,7 @@ func parameterHint(ctx huma.Context, location string) string {
 	case slices.Contains(known, name):
 		return ""
 	case name == "wait":
-		return "; to wait for an op or request, use GET /v1/orders/ID?wait=5m"
+		return "; to wait for an op or request, use GET /v1/orders/ID?wait=20s"
 	case (name == "name" || name == "vmid") && slices.Contains(known, "guest"):
 		return "; use guest, which takes a name or VMID"
 	}

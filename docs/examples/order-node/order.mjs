@@ -2,14 +2,20 @@
 import { createHash, createPrivateKey, sign } from "node:crypto";
 import { readFileSync } from "node:fs";
 
+process.on("uncaughtException", error => {
+  console.error(error.cause?.message || error.message);
+  process.exit(1);
+});
+
 async function call(path, body) {
   const reply = await fetch(process.env.WRIT_URL + path, {
     method: body ? "POST" : "GET",
     headers: { Authorization: `Bearer ${process.env.WRIT_TOKEN}`, "Content-Type": "application/json" },
     body: JSON.stringify(body),
   });
-  if (!reply.ok) throw new Error(await reply.text());
-  return reply.json();
+  if (reply.ok) return reply.json();
+  const problem = await reply.json().catch(() => ({}));
+  throw new Error(`${reply.status}: ${problem.detail ?? reply.statusText}`);
 }
 
 const [keyFile, type, vmid, name] = process.argv.slice(2);
@@ -30,10 +36,10 @@ const kind = "application/vnd.writ.op.v1+json";
 const signature = sign(null, Buffer.from(`DSSEv1 ${kind.length} ${kind} ${payload.length} ${payload}`), key);
 await call(`/v1/requests/${nonce}/signatures`, { key: fingerprint, signature: signature.toString("base64") });
 
-// Wait. Each call returns at the next change, or after a minute.
+// Wait. Each call returns at the next change, or before a proxy times out.
 let order = { version: "none" };
 while (order.phase !== "ended" && order.phase !== "stranded") {
-  order = await call(`/v1/orders/${nonce}?wait=1m&seen=${order.version}`);
+  order = await call(`/v1/orders/${nonce}?wait=20s&seen=${order.version}`);
   console.log(order.phase, order.outcome ?? order.waits_for ?? "", order.why ?? "");
 }
 process.exitCode = order.outcome === "succeeded" ? 0 : 1;

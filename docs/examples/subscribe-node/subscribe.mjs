@@ -143,7 +143,11 @@ for (let pause = minPause; !stop.signal.aborted; pause = Math.min(2 * pause, max
   if (stop.signal.aborted) break;
   // A wrong user or password, or no right to read: trying again is of no use until
   // a person has done something.
-  if (dropped instanceof AccessDeniedError) throw dropped;
+  if (dropped instanceof AccessDeniedError) {
+    console.error(`access denied: check the user and the password in SUBSCRIBE_TO (${dropped.message})`);
+    process.exitCode = 1;
+    break;
+  }
   console.error(`dropped: ${dropped.message}; trying again in ${pause} ms`);
   await wait(pause, undefined, { signal: stop.signal }).catch(() => {});
 }
