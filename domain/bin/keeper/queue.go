@@ -22,7 +22,7 @@ const (
 )
 
 // Reconcile goes on without a guest that takes longer than patience. Only maxSlow guests are left behind at a time, because new
-// requests share the same few reads of the host.
+// requests share the same few reads of the host. Each further guest that hangs can delay the others by a minute.
 const (
 	patience = 5 * time.Second
 	maxSlow  = 2

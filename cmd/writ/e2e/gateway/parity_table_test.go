@@ -71,8 +71,8 @@ var guestRefusals = []refusal{
 		says: `the guest is a template; its snapshots`, states: []string{"template"},
 	},
 	{
-		call: "A restore over a guest that overrides disks, makes a container privileged, is live, adds it to HA, or has " +
-			"[other settings](classes.md#restore-overwrite) than the page offers",
+		call: "Restoring over a guest with extras: live restore, HA, other disks, a switch to privileged, or " +
+			"[settings](classes.md#restore-overwrite) that the page doesn't offer",
 		why: "Approvers couldn't see what happens", instead: "Restore to a free VMID, or change the setting afterwards",
 		says: `leave it out, or restore to a free VMID`,
 	},
@@ -103,7 +103,7 @@ var stopRefusals = []refusal{
 		says: `managed by HA, which may start it|HA would shut the resumed machine down`, states: []string{"started by HA"},
 	},
 	{
-		call:    "A stop, shutdown or reboot under HA that needs approval, also through HA's state",
+		call:    "Stopping or rebooting an HA guest in any way, if that needs approval",
 		why:     "HA acts later and as root, so `writ` can't prove the result",
 		instead: "[Let stops pass](policy.md#stopping-without-approval), or set HA's state to `ignored` first",
 		says:    `managed by HA; take it out|stops the guest: take it out of HA`, states: []string{"started by HA"},
@@ -142,7 +142,7 @@ var diskRefusals = []refusal{
 		says: `unused disk of guest 300, which is protected`, states: []string{"protected"},
 	},
 	{
-		call: "Removing an unused disk", why: "`writ` deletes the disk, but leaves its entry",
+		call: "Removing an unused disk and its entry in one step", why: "`writ` only deletes the disk",
 		instead: "Remove the entry again, which passes",
 		differs: `^left guest 300 unused0=`,
 	},
@@ -156,7 +156,7 @@ var diskRefusals = []refusal{
 		says: `leave it out, and the source stays`,
 	},
 	{
-		call: "Copying a volume, or making a storage on a `base` volume", why: "It can overwrite a volume", instead: atTheHost,
+		call: "Copying a volume, or adding an LVM storage with a base volume", why: "It can overwrite a volume", instead: atTheHost,
 		says: `(could|would) overwrite`,
 	},
 	{
@@ -174,8 +174,8 @@ var diskRefusals = []refusal{
 
 var backupRefusals = []refusal{
 	{
-		call: "A backup in stop mode of a running guest",
-		why:  "Its op always compresses with zstd, prunes nothing, and has no other options", instead: "Shut the guest down first",
+		call: "Options for a running guest's backup in stop mode",
+		why:  "An approved backup always uses zstd, and prunes nothing", instead: "Shut the guest down first",
 		says: `can only have the default options`, differs: `^(also made|lacks) .*backup/vzdump-\w+-300-\(\)|^left .*backup/vzdump-`,
 	},
 	{
@@ -187,8 +187,8 @@ var backupRefusals = []refusal{
 		instead: "Use the mode `snapshot`, or do it at the host", says: `mode=stop stops the guest`,
 	},
 	{
-		call: "A backup that needs pruning to fit, in stop mode or of several guests",
-		why:  "It runs without pruning, so the host refuses it", instead: "Back up one guest in the mode `snapshot`, or delete a backup first",
+		call: "Pruning to make room, if the backup uses stop mode or has several guests",
+		why:  "Pruning is turned off, so the host refuses", instead: "Back up one guest in the mode `snapshot`, or delete a backup first",
 		says: `--remove 0 .*There is a max backup limit`,
 	},
 	{
@@ -219,7 +219,7 @@ var nodeRefusals = []refusal{
 		says: `doesn't record a command's arguments`,
 	},
 	{
-		call: "A shell's size or SPICE `proxy`", why: "The size may change before the approval, and only nodes serve SPICE",
+		call: "Choosing a shell's window size or SPICE `proxy`", why: "The size may change before the approval, and only nodes serve SPICE",
 		instead: "The shell opens with the defaults", differs: `^left command 0 (width|height|proxy)=`,
 	},
 }
@@ -237,7 +237,7 @@ var generalRefusals = []refusal{
 	},
 	{
 		call: "Stopping a task that destroys something, or a live restore", why: "It would be left half done",
-		instead: "Wait for its end. You can stop another restore to a free VMID if this instance has forwarded it since its last start",
+		instead: "Wait for its end. An ordinary restore to a free VMID can be stopped, until the gateway that began it restarts",
 		says:    `would be left half done`,
 	},
 	{
