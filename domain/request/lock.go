@@ -36,8 +36,8 @@ func isStop(doc signedop.Document) bool {
 }
 
 func lockObstacle(seen op.Observed) op.Obstacle {
-	return op.Obstaclef(op.FieldLockWait, "the guest is locked (%s). Once approved, this waits for the lock to go, "+
-		"and then goes on by itself, unless the request has expired", seen.Lock)
+	return op.Obstaclef(op.FieldLockWait, "the guest is locked (%s). An approved request waits for the lock to go, "+
+		"and then goes on by itself, unless it has expired", seen.Lock)
 }
 
 // A removal's document demands a shutdown that has succeeded, and so does the audit of every released version.
