@@ -5,9 +5,9 @@ import (
 	"hash/maphash"
 )
 
-// filterBits is the size of a building's filter: 1 MiB. With 100,000 ops, about one in a hundred reads of a
-// missing key still reaches the store.
-const filterBits = 1 << 23
+// filterBits is the size of a building's filter: half a MiB. With 400,000 keys, three in a hundred reads of a missing key still
+// reach the store. Each view has one, and larger ones would make the garbage collector run more often.
+const filterBits = 1 << 22
 
 // A building reads a view for its runner. While the runner builds the view from nothing, it knows every key
 // that the view has ever had. So it answers most reads of missing keys itself, such as for each new op.

@@ -1,11 +1,13 @@
 package pebblestore
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -189,29 +191,42 @@ func (s *store) indexEntryAt(it *pebble.Iterator, want eventstore.Position) (ind
 // eventsAt returns the events of index entries, as many as fit a page. After an error it
 // returns those before the damage.
 func (s *store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, err error) {
-	it, err := s.lookUp()
+	it, err := s.db.NewIter(nil) // not lookUp: these events exist, so the large filters of the lowest level would save no read
 	if err != nil {
-		return nil, err
+		return nil, translate(err, "")
 	}
 	defer it.Close()
-	events = make([]eventstore.Recorded, 0, len(entries))
+	// In the order of their keys, each table is opened once, and each stream's blocks are read once.
+	order := make([]int, len(entries))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(entries[a].stream, entries[b].stream), a-b) })
+	events = make([]eventstore.Recorded, len(entries))
 	var stream eventstore.StreamID
-	for size := 0; len(events) < len(entries) && size < pageBytes; {
-		entry := entries[len(events)]
-		if entry.stream != stream {
+	size := 0
+	for _, i := range order {
+		if i >= len(events) {
+			continue
+		}
+		if entries[i].stream != stream {
 			// Without bounds, pebble first tries to reach a greater key by single steps. Streams
 			// have random names, so that would only load blocks of other streams.
-			stream = entry.stream
+			stream = entries[i].stream
 			it.SetBounds(boundsOf(stream))
 		}
-		e, err := eventAt(it, entry)
-		if err != nil {
-			return events, err
+		e, damage := eventAt(it, entries[i])
+		if damage != nil {
+			events, err = events[:i], damage
+			continue
 		}
-		events = append(events, e)
-		size += len(e.Data) + len(e.Metadata)
+		events[i], size = e, size+len(e.Data)+len(e.Metadata)
+		for last := len(events) - 1; size > pageBytes && last > 0; last-- {
+			size -= len(events[last].Data) + len(events[last].Metadata)
+			events, err = slices.Delete(events, last, last+1), nil // a later page meets the damage again
+		}
 	}
-	return events, nil
+	return events, err
 }
 
 // eventAt returns the event that an index entry points to.

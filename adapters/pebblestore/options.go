@@ -117,6 +117,8 @@ func pebbleOptions(o Options, g *failstop.FS) *pebble.Options {
 	// of a busy ledger.
 	p.L0CompactionThreshold = 8
 	p.L0StopWritesThreshold = maxSublevels
+	// Otherwise many reads, as for a rebuild of the views, make pebble rewrite the whole ledger to merge a few small tables.
+	p.Experimental.ReadSamplingMultiplier = -1
 	p.LBaseMaxBytes = baseLevelBytes
 	for i := range p.TargetFileSizes {
 		p.TargetFileSizes[i] = 64 << 20 // large, because opening checks every table

@@ -227,10 +227,10 @@ func pebbleOptions(o Options, h *failstop.FS) *pebble.Options {
 			},
 		},
 	}
-	// Many keys are random, so each compaction rewrites most of the next level. These are twice
-	// pebble's own thresholds, which halves that work during a rebuild.
-	p.L0CompactionThreshold = 8
-	p.L0StopWritesThreshold = 24
+	// Many keys are random, so each compaction rewrites most of the next level. With pebble's own thresholds, that work grows
+	// faster than the ledger during a rebuild. Tables that are scanned often are still merged early.
+	p.L0CompactionThreshold = 40
+	p.L0StopWritesThreshold = 80
 	for i := range p.Levels {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}

@@ -57,6 +57,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		if stored.Guest.Stream != "" {
 			r = stored
 			view.Delete(key)
+			break
 		}
 	}
 	if !r.Corrupt {

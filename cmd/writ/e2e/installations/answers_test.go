@@ -153,6 +153,19 @@ func TestListsNameTheGuestThatPeopleSignedFor(t *testing.T) {
 	})
 }
 
+func TestStandingListSaysWhenItLeavesOutOldOrders(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.signAndAdd(alice, terms{client: "retired", undo: shortUndo, limit: 2, validFor: time.Hour})
+		w.stopAll()
+		clocktest.Pass(60 * 24 * time.Hour)
+		w.startAll()
+		clocktest.Pass(time.Minute)
+		w.wantAnswer("standing ls", "--all", "retired")
+		w.wantAnswer("standing ls --all", "retired", "--all")
+		w.wantAnswer("--json standing ls", "retired", "")
+	})
+}
+
 func TestNameThatMeansNoClientIsPointedOut(t *testing.T) {
 	inOwnProcess(t, 1, func(w *world) {
 		for name, want := range map[string]string{toolToken: "now called " + tool, "teraform": "no client of that name"} {

@@ -109,7 +109,7 @@ func (v *views) startIn(w *workers, open func(name string) (projections.ViewStor
 	// The slowest view sets the pace of a replay. That would be this one, which reads streams, and which nothing waits for.
 	alone := projections.NewReplay(v.service.Store)
 	defer w.run(alone.Run)
-	v.orders, err = v.startRebuilding(w, alone, open, orderview.View{Ledger: v.service.Store})
+	v.orders, err = v.startRebuilding(w, alone, open, orderview.New(v.service.Store))
 	return err
 }
 

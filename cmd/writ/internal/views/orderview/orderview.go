@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"slices"
 	"time"
 
@@ -47,10 +46,11 @@ type guestRow struct {
 }
 
 // View is the projection that builds the view.
-type View struct {
-	// Ledger is only read up to the event that is being applied, so a rebuild produces the same view.
-	Ledger journal.Ledger
-}
+type View struct{ ledger *pastLedger }
+
+// New returns the projection, for one runner. It only reads the ledger up to the event that is being applied, so a rebuild produces
+// the same view.
+func New(ledger journal.Ledger) View { return View{&pastLedger{Ledger: ledger}} }
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "orders" }
@@ -65,7 +65,8 @@ func (View) Filter() eventstore.Filter {
 
 // Apply implements [projections.Projection].
 func (v View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
-	u, stream := update{view, pastLedger{v.Ledger, e.Position}}, string(e.Stream)
+	v.ledger.advanceTo(e.Recorded)
+	u, stream := update{view, v.ledger}, string(e.Stream)
 	if n, ok := op.NonceOfStream(stream); ok {
 		return u.followOrder(ctx, n, e.Type)
 	}
@@ -86,7 +87,7 @@ func (v View) Apply(ctx context.Context, view *projections.Changes, e projection
 // An update applies one event.
 type update struct {
 	view   *projections.Changes
-	ledger pastLedger
+	ledger *pastLedger
 }
 
 func (u update) followOrder(ctx context.Context, n op.Nonce, eventType string) error {
@@ -121,7 +122,7 @@ func (u update) followGuest(ctx context.Context, e eventstore.Recorded) error {
 	row.Corrupt, row.Orders = err != nil, nil // store lists those again that still depend on the guest
 	u.view.SetValue(guests+before.Stream, row)
 	if e.Type == bin.TypeOrdered && row.Guest.Order.SetAside != before.Order.SetAside {
-		// The previous wait is over for good. Reading its order again would double the time of a build.
+		// The previous wait is over for good, so its order needn't be read again.
 		changed = slices.DeleteFunc(slices.Clone(changed), func(n op.Nonce) bool { return n == before.Request })
 	}
 	if n := row.Guest.Request; n != "" && !slices.Contains(changed, n) {
@@ -190,26 +191,4 @@ func (u update) Record(ctx context.Context, order op.Nonce) (gate.StandingRecord
 	record, err := standing.Signed(ctx, u.ledger, order)
 	u.view.SetValue(signers+string(order), record.SignedBy)
 	return record, err
-}
-
-// A pastLedger has the streams of a ledger as they were at a position.
-type pastLedger struct {
-	journal.Ledger
-
-	end eventstore.Position
-}
-
-func (l pastLedger) ReadStream(
-	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
-) iter.Seq2[eventstore.Recorded, error] {
-	return func(yield func(eventstore.Recorded, error) bool) {
-		for e, err := range l.Ledger.ReadStream(ctx, stream, from) {
-			if e.Position > l.end && e.Revision == 0 {
-				yield(eventstore.Recorded{}, eventstore.ErrStreamNotFound)
-			}
-			if e.Position > l.end || !yield(e, err) {
-				return
-			}
-		}
-	}
 }

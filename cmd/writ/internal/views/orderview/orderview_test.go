@@ -31,7 +31,7 @@ func TestLaterEventDropsStoredStatus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store, view := storetest.NewMemory("3f9c2ab41d6e4a70"), pausedView{viewtest.NewMemory(), make(chan struct{}, 1)}
-		runner := projections.New(store, "memory", view, orderview.View{Ledger: store}, slog.New(slog.DiscardHandler))
+		runner := projections.New(store, "memory", view, orderview.New(store), slog.New(slog.DiscardHandler))
 		go func() { _ = runner.Run(t.Context()) }()
 		n := viewtest.Nonce(1)
 		want := func(when string, outcome request.Outcome) {
