@@ -2,7 +2,6 @@ package request
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -83,6 +82,12 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
+	select { // the keeper's surveys have their own limit, so that a storage that hangs doesn't block people
+	case d.hostSlots <- struct{}{}:
+		defer func() { <-d.hostSlots }()
+	case <-ctx.Done():
+		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: the service is busy with other looks at the host; try again")}
+	}
 	doc := u.UnverifiedDocument()
 	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
@@ -114,12 +119,6 @@ func (d *Desk) observeFor(
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	select {
-	case d.hostSlots <- struct{}{}:
-		defer func() { <-d.hostSlots }()
-	case <-ctx.Done():
-		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; try again")
-	}
 	seen, err := x.Observe(ctx, host.Attempt{
 		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan, SignedSizes: bin.SizesOf(bin.DisksOf(doc, plan)),
 		SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),

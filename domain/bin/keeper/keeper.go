@@ -166,7 +166,6 @@ type Config struct {
 type Keeper struct {
 	cfg       Config
 	busyLanes atomic.Pointer[claim] // see seemsQueued
-	slow      atomic.Int32          // see takeUp
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream

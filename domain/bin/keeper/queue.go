@@ -21,29 +21,26 @@ const (
 	busyLanesFor = 10 * time.Second
 )
 
-// Reconcile goes on without a guest that takes longer than patience. Only maxSlow guests are left behind at a time, because new
-// requests share the same few reads of the host. Each further guest that hangs can delay the others by a minute.
 const (
+	// patience is how long Reconcile waits for one guest before it goes on to the next.
 	patience = 5 * time.Second
-	maxSlow  = 2
+	// maxLooks is how many due guests are checked at a time on one storage. If so many hang, the storage is the likely cause.
+	maxLooks = 2
 )
 
-// takeUp advances a guest for Reconcile. A guest that it skips stays due.
+// takeUp advances a guest for Reconcile. A guest that is still being advanced stays due.
 func (k *Keeper) takeUp(ctx context.Context, epoch uint64, stream string) error {
-	entry, full := k.cachedGuest(stream), k.slow.Load() >= maxSlow
-	switch isBusy := len(entry.lock) > 0; {
-	case isBusy, full && entry.failures > 0:
+	if isBusy := len(k.cachedGuest(stream).lock) > 0; isBusy {
 		return nil
-	case full, k.cfg.Go == nil:
+	}
+	if k.cfg.Go == nil {
 		_, err := k.advance(ctx, epoch, stream, onTime)
 		return err
 	}
 	waiting, finish := context.WithCancel(ctx)
 	result := make(chan error, 1)
-	k.slow.Add(1)
 	k.cfg.Go(func() {
 		defer finish()
-		defer k.slow.Add(-1)
 		_, err := k.advance(ctx, epoch, stream, onTime)
 		result <- err
 	})
@@ -64,6 +61,8 @@ func (l lane) overlaps(other lane) bool {
 type claim struct {
 	lanes []lane
 	since time.Time
+	// onlyLooks: the guest hasn't been released, so its check may hang without blocking the storages.
+	onlyLooks bool
 }
 
 // lanesOf returns the storages that a guest's destroy works on.
@@ -80,15 +79,20 @@ func (k *Keeper) lanesOf(ctx context.Context, g bin.Guest) (all []lane) {
 	return all
 }
 
-// isTaken reports whether another guest has claimed one of some lanes. The caller holds k.mu.
+// isTaken reports whether other guests occupy one of some lanes. The caller holds k.mu.
 func (k *Keeper) isTaken(stream string, lanes []lane, now time.Time) bool {
+	looks := 0
 	for other, c := range k.claims {
 		shared := slices.ContainsFunc(lanes, func(l lane) bool { return slices.ContainsFunc(c.lanes, l.overlaps) })
-		if other != stream && shared && now.Sub(c.since).Abs() < stuckAfter {
+		switch {
+		case other == stream, !shared, now.Sub(c.since).Abs() >= stuckAfter:
+		case c.onlyLooks:
+			looks++
+		default:
 			return true
 		}
 	}
-	return false
+	return looks >= maxLooks
 }
 
 // isStillQueued reports whether nothing has changed for a guest in the queue. That spares the ledger hundreds of reads a second.
@@ -100,8 +104,7 @@ func (k *Keeper) isStillQueued(stream string) bool {
 	return !entry.woken && k.isTaken(stream, entry.queuedFor, now)
 }
 
-// enqueue reports whether a step towards the guest's release has to wait for its storages. Only the release itself claims them, so
-// that a guest whose survey hangs doesn't block them.
+// enqueue claims the guest's storages before a step towards its release. It returns true if the guest has to wait for them.
 func (a *advance) enqueue(ctx context.Context, step bin.Step) (waits bool) {
 	g := a.guest
 	_, releases := step.Event.(*bin.Released)
@@ -115,8 +118,8 @@ func (a *advance) enqueue(ctx context.Context, step bin.Step) (waits bool) {
 		if waits = a.isTaken(g.Stream, lanes, now); waits {
 			entry.schedule(g, bin.Step{At: now})
 			entry.queuedFor = lanes
-		} else if releases {
-			a.claims[g.Stream] = claim{lanes, now}
+		} else {
+			a.claims[g.Stream] = claim{lanes: lanes, since: now, onlyLooks: !releases}
 		}
 	})
 	return waits
@@ -134,7 +137,7 @@ func (k *Keeper) updateQueue(ctx context.Context, g bin.Guest) {
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.day, entry.orderedAt = g.Day, g.OrderedAt
 		if delete(k.claims, g.Stream); lanes != nil {
-			k.claims[g.Stream] = claim{lanes, g.At}
+			k.claims[g.Stream] = claim{lanes: lanes, since: g.At}
 		}
 	})
 }
@@ -169,7 +172,7 @@ func (k *Keeper) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bo
 	}
 	seen := k.busyLanes.Load()
 	if seen == nil || now.Sub(seen.since).Abs() >= busyLanesFor {
-		seen = &claim{k.readBusyLanes(ctx, now), now}
+		seen = &claim{lanes: k.readBusyLanes(ctx, now), since: now}
 		k.busyLanes.Store(seen)
 	}
 	return slices.ContainsFunc(k.lanesOf(ctx, g), func(l lane) bool { return slices.ContainsFunc(seen.lanes, l.overlaps) })

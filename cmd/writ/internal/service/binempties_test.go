@@ -237,23 +237,26 @@ func TestTemplateFollowsItsLinkedClone(t *testing.T) {
 	}
 }
 
-func TestGuestWhoseSurveyHangsHoldsNoOtherOnItsStorage(t *testing.T) {
-	withTool(t, "two hang", 0, func(s *binSite, remove func(int) error) {
-		for vmid := 104; vmid <= 106; vmid++ {
-			_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, Node: "pve1", VMID: vmid, Disks: []string{"local-lvm:1"}})
-			s.must(err)
-			s.sim.AddSnapshot(vmid, "before", "")
-			s.must(remove(vmid))
-		}
-		sleep(ciUndo - time.Minute)
-		for _, path := range []string{"/nodes/pve1/qemu/104/snapshot", "/nodes/pve1/qemu/105/snapshot"} {
-			s.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Path: path, Delay: time.Minute, Times: -1})
-		}
-		sleep(time.Minute + 20*time.Second)
-		if held, next := s.loadWait(105).State, s.loadWait(106).State; held != bin.StateDue || next != bin.StateGone {
-			s.tb.Errorf("the guest that hangs is %s, and the next one is %s", held, next)
-		}
-	})
+func TestGuestsWhoseSurveysHangHoldNoOther(t *testing.T) {
+	for name, hanging := range map[string][]string{"one on its storage": {"local-lvm:1"}, "five on another": slices.Repeat([]string{"rbd:1"}, 5)} {
+		withTool(t, name, 0, func(s *binSite, remove func(int) error) {
+			for i, disk := range append(hanging, "local-lvm:1") {
+				_, err := s.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, Node: "pve1", VMID: 104 + i, Disks: []string{disk}})
+				s.must(err)
+				s.sim.AddSnapshot(104+i, "before", "")
+				s.must(remove(104 + i))
+			}
+			sleep(ciUndo - time.Minute)
+			for i := range hanging {
+				path := fmt.Sprintf("/nodes/pve1/qemu/%d/snapshot", 104+i)
+				s.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Path: path, Delay: time.Minute, Times: -1})
+			}
+			sleep(time.Minute + 20*time.Second)
+			if held, next := s.loadWait(104).State, s.loadWait(104+len(hanging)).State; held != bin.StateDue || next != bin.StateGone {
+				s.tb.Errorf("the first guest that hangs is %s, and the healthy one is %s", held, next)
+			}
+		})
+	}
 }
 
 func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
