@@ -131,7 +131,7 @@ func (a *API) listPowers(ctx context.Context, in *powersInput) (*powersOutput, e
 		list.Notes = append(list.Notes, "Standing orders don't cover guests that people have kept, unless they list them. "+
 			"Guests that are already in the recycle bin have their own day: see writ bin ls.")
 	}
-	list.Notes = append(list.Notes, "writ refuses operations on its own guests and on the storages of its ledger. "+
+	list.Notes = append(list.Notes, "Except for the rotation of snapshots, writ refuses operations on its own guests and on the storages of its ledger. "+
 		"Rights on the host itself aren't listed here: see writ doctor --bypass.")
 	return &powersOutput{Body: list}, nil
 }

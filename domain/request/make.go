@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -259,11 +258,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		}
 	}
 	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
-	if spec.Cover != nil {
-		ctx = host.AsRoutine(ctx)
-	}
 	if h, ok := d.cfg.Host.(AheadReader); ok {
-		h.ReadAhead(ctx, in)
+		h.ReadAhead(spec.planning(ctx), in)
 	}
 	if g := in.Target.Guest; g != nil {
 		var err error
@@ -324,7 +320,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if err != nil {
 		return none(err)
 	}
-	plan, err := d.cfg.Host.Plan(ctx, in)
+	plan, err := d.readPlan(ctx, spec, in, w)
 	if err != nil {
 		return none(refusedOrUnavailable(err))
 	}
@@ -332,7 +328,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if err != nil {
 		return none(refused(reasonPlan, "", "%v. Give the service's token what it lacks", err))
 	}
-	if plan, err = fitPlan(d.withActiveJobs(ctx, plan, w)); err != nil {
+	if plan, err = fitPlan(plan); err != nil {
 		return none(err)
 	}
 	valid := maxValid
@@ -358,36 +354,4 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		doc.Expect = w.expect(doc.Expect, seen)
 	}
 	return draftRequest{doc, plan, w, seen, facts}, nil
-}
-
-// fitPlan shortens the list of what remains if the plan is too long. The digest covers what is taken away, so that stays
-// whole.
-func fitPlan(p op.Plan) (op.Plan, error) {
-	size := func() int {
-		data, _ := op.Marshal(p)
-		return len(data)
-	}
-	if size() <= maxPlanBytes {
-		return p, nil
-	}
-	all := len(p.Remains)
-	// Approvers look for the newest backups, so the oldest go first.
-	isWarning := func(i op.PlanItem) bool { return i.Kind == op.PlanActiveJob || i.Kind == op.PlanAddress }
-	warnings := slices.DeleteFunc(slices.Clone(p.Remains), func(i op.PlanItem) bool { return !isWarning(i) })
-	rest := slices.DeleteFunc(slices.Clone(p.Remains), isWarning)
-	slices.SortStableFunc(rest, func(a, b op.PlanItem) int { return cmp.Compare(b.Time, a.Time) })
-	p.Remains = slices.Concat(warnings, rest) // warnings are dropped last
-	p.Unknown = append(slices.Clone(p.Unknown), op.PlanGap{})
-	for size() > maxPlanBytes {
-		if len(p.Remains) == 0 {
-			return p, refused(reasonTooLarge, "",
-				"the list of what would be lost is too long for a request: sign a writ on your own (writ sign --plan)")
-		}
-		p.Remains = p.Remains[:len(p.Remains)/2]
-		p.Unknown[len(p.Unknown)-1] = op.PlanGap{
-			What: "the rest of what remains",
-			Why:  fmt.Sprintf("%d things are left out, as the list is too long for a request; writ plan shows them", all-len(p.Remains)),
-		}
-	}
-	return p, nil
 }

@@ -293,8 +293,9 @@ func TestDestroyFindsWaitingUserThatEntrySkipped(t *testing.T) {
 	})
 }
 
-func TestOnlyRemovalThatPeopleSignListsBackups(t *testing.T) {
-	for name, frozen := range map[string]bool{"covered": false, "frozen": true} {
+func TestRemovalOnlyListsBackupsIfPeopleNeedThem(t *testing.T) {
+	for name, needed := range map[string]bool{"covered": false, "frozen": true, "a job prunes": true} {
+		frozen := name == "frozen"
 		withTool(t, name, 0, func(s *binSite, remove func(int) error) {
 			ctx := s.tb.Context()
 			s.createVM("scsi0", "local-lvm:1")
@@ -302,13 +303,15 @@ func TestOnlyRemovalThatPeopleSignListsBackups(t *testing.T) {
 			if frozen { // the standing order is tried first, and then people are asked
 				_, err := s.service.StandingDesk.Freeze(ctx, "alice", "incident")
 				s.must(err)
+			} else if needed {
+				s.call("POST", "/cluster/backup", "vmid", "105", "storage", "local", "schedule", "02:00", "prune-backups", "keep-last=1")
 			}
 			s.must(remove(105))
 			r, err := s.service.Desk.Get(ctx, request.Caller{ReadsAll: true}, s.loadWait(105).Request)
 			s.must(err)
 			listed := slices.ContainsFunc(r.Plan.Remains, func(i op.PlanItem) bool { return i.Kind == op.PlanBackup })
 			unknown := slices.ContainsFunc(r.Plan.Unknown, op.PlanGap.AboutBackups)
-			if (r.StandingOrder == "") != frozen || listed != frozen || unknown == frozen {
+			if (r.StandingOrder == "") != frozen || listed != needed || unknown == needed {
 				s.tb.Errorf("under the standing order %q, the plan is %+v", r.StandingOrder, r.Plan)
 			}
 		})

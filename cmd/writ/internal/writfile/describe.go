@@ -359,7 +359,7 @@ func describeUndo(w io.Writer, s signedop.StandingOrder) {
 			fmt.Fprint(w, "  This standing order has no undo: guests skip the recycle bin. For undo, sign it with --undo 14d,\n"+
 				"  and add standing_undo: true to the policy's rule with undo.\n")
 		} else if s.IsRotation() {
-			fmt.Fprint(w, "  The guest that writ itself runs in is no exception.\n")
+			fmt.Fprint(w, "  If writ itself runs in one of these guests, that guest is covered, too.\n")
 		}
 		fmt.Fprintln(w)
 		return
