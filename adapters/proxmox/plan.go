@@ -105,13 +105,13 @@ func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 	for _, path := range paths {
 		readers.Go(func() { _, _ = h.Get(ctx, h.Front, path) }) // the read that needs the answer reports an error
 	}
+	h.readGuestAhead(ctx, in.Target, readers.Wait)
 	readers.Wait()
-	h.readGuestAhead(ctx, in.Target)
 }
 
 // readGuestAhead makes the slow reads of a removal side by side, if the look has the guest already. The read that needs an answer
 // reports any error.
-func (h *Host) readGuestAhead(ctx context.Context, t op.Target) {
+func (h *Host) readGuestAhead(ctx context.Context, t op.Target, awaitLists func()) {
 	if t.Guest == nil || !api.HasRead(ctx, h.At(t.Node), api.GuestPath(t.Node, *t.Guest)+"/config") {
 		return
 	}
@@ -119,6 +119,10 @@ func (h *Host) readGuestAhead(ctx context.Context, t op.Target) {
 	if err != nil || !seen.Found {
 		return
 	}
+	if len(seen.Volumes) > 0 { // the slowest read comes first, and needs none of the cluster's lists
+		go func() { _, _ = h.VolumesOf(ctx, seen.Node, op.Target{Volume: seen.Volumes[0]}.Storage(), seen.VMID) }()
+	}
+	awaitLists()
 	var readers sync.WaitGroup
 	readers.Go(func() { h.ListDisksAhead(ctx, seen) })
 	readers.Go(func() { _, _, _ = h.OwnVolumes(ctx, *t.Guest, config) })
