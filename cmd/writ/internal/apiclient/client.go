@@ -167,11 +167,22 @@ func (f Flags) Open() (*Client, error) {
 	}
 	c.packaged = f.local.Source == config.PackagedPath && files.Stat("/run/systemd/system") != nil
 	if f.usesSocket() {
-		c.viaSocket(f.local.SocketPath(), f.person)
+		c.socket = newSocket(f.local.SocketPath(), f.person)
 	} else if f.certFile == "" {
 		c.fallback = newSocket(f.local.SocketPath(), "")
 	}
 	return c, nil
+}
+
+// WithClient returns a RunE that opens the client and passes it to run.
+func (f *Flags) WithClient(run func(ctx context.Context, c *Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := f.Open()
+		if err != nil {
+			return err
+		}
+		return run(cmd.Context(), c, args)
+	}
 }
 
 func isServiceURL(u *url.URL) bool {
@@ -250,8 +261,6 @@ func (c *Client) DoWith(ctx context.Context, header http.Header, method, path st
 			return Reply{}, err
 		}
 		send = bytes.NewReader(data)
-	}
-	if body != nil {
 		header.Set("Content-Type", "application/json")
 	}
 	resp, err := c.send(ctx, method, path, header, send)
@@ -415,6 +424,17 @@ func (c *Client) Get(ctx context.Context, path string, out any) error {
 	return c.call(ctx, http.MethodGet, path, nil, out)
 }
 
+func get[T any](ctx context.Context, c *Client, path string) (T, error) {
+	var out T
+	err := c.Get(ctx, path, &out)
+	return out, err
+}
+
+// Post asks for a change, and returns a problem as an error. It reads the answer into out, unless that is nil.
+func (c *Client) Post(ctx context.Context, path string, body, out any) error {
+	return c.call(ctx, http.MethodPost, path, body, out)
+}
+
 func (c *Client) call(ctx context.Context, method, path string, body, out any) error {
 	r, err := c.Do(ctx, method, path, body)
 	if err != nil {
@@ -422,6 +442,9 @@ func (c *Client) call(ctx context.Context, method, path string, body, out any) e
 	}
 	if r.Problem != nil {
 		return r.Problem
+	}
+	if out == nil {
+		return nil
 	}
 	if err := json.Unmarshal(r.Body, out); err != nil {
 		return fmt.Errorf("ask %s: the answer can't be read: %w", c.Base, err)
@@ -431,16 +454,12 @@ func (c *Client) call(ctx context.Context, method, path string, body, out any) e
 
 // Policy returns the people, keys and roles in force.
 func (c *Client) Policy(ctx context.Context) (httpapi.PolicySummary, error) {
-	var p httpapi.PolicySummary
-	err := c.Get(ctx, "/v1/policy", &p)
-	return p, err
+	return get[httpapi.PolicySummary](ctx, c, "/v1/policy")
 }
 
 // Session returns the caller's identity and the service's own.
 func (c *Client) Session(ctx context.Context) (httpapi.Session, error) {
-	var s httpapi.Session
-	err := c.Get(ctx, "/v1/session", &s)
-	return s, err
+	return get[httpapi.Session](ctx, c, "/v1/session")
 }
 
 // Readiness returns whether the service can act on the host, and why not.

@@ -42,8 +42,7 @@ func (f *Flags) CompleteGuests(cmd *cobra.Command) {
 	for _, kind := range []string{"qemu", "lxc"} {
 		err := cmd.RegisterFlagCompletionFunc(kind, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return f.ask(cmd, func(ctx context.Context, c *Client) (words []string) {
-				var list ops.GuestList
-				_ = c.Get(ctx, "/v1/guests", &list) // without an answer there is nothing to complete
+				list, _ := get[ops.GuestList](ctx, c, "/v1/guests") // without an answer there is nothing to complete
 				for _, g := range list.Guests {
 					if g.Type == kind {
 						words = append(words, fmt.Sprintf("%d\t%s", g.VMID, strings.TrimSpace(console.OneLine(g.Name)+" on "+g.Node)))

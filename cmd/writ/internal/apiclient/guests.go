@@ -28,8 +28,7 @@ func (c *Client) FindGuests(ctx context.Context, names ...string) ([]op.Guest, e
 	var found []op.Guest
 	for _, name := range names {
 		g, err := writfile.FindGuestOnHost(all, name, func(vmid int) (string, error) {
-			var detail ops.GuestDetail
-			err := c.Get(ctx, "/v1/guests/"+strconv.Itoa(vmid), &detail)
+			detail, err := get[ops.GuestDetail](ctx, c, "/v1/guests/"+strconv.Itoa(vmid))
 			return detail.Name, err
 		})
 		if err != nil {

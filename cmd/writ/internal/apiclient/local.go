@@ -38,7 +38,7 @@ func Local(c *config.Config) (*Client, error) { return LocalAs(c, "") }
 func LocalAs(c *config.Config, person string) (*Client, error) {
 	service, err := Flags{local: c}.Open()
 	if err == nil {
-		service.viaSocket(c.SocketPath(), person)
+		service.socket = newSocket(c.SocketPath(), person)
 	}
 	return service, err
 }
@@ -85,8 +85,6 @@ type socket struct {
 	http   *http.Client
 	person string // --as
 }
-
-func (c *Client) viaSocket(path, person string) { c.socket = newSocket(path, person) }
 
 func newSocket(path, person string) *socket {
 	return &socket{person: person, http: newHTTP(&http.Transport{

@@ -1,6 +1,7 @@
 package apiclient
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -80,9 +81,7 @@ func (f *Flags) useLogin(l *login) {
 	if l == nil || !strings.EqualFold(strings.TrimRight(f.URL, "/"), l.URL) {
 		return
 	}
-	if f.caFile == "" {
-		f.caFile = l.CAFile
-	}
+	f.caFile = cmp.Or(f.caFile, l.CAFile)
 	if f.tokenFile == "" && f.certFile == "" && f.keyFile == "" {
 		f.token = l.Token
 		f.certFile = l.CertFile

@@ -1,6 +1,7 @@
 package apiclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,23 +124,17 @@ const UnendedStates = "in-flight,corrupt"
 
 // Ops returns a page of the list of operations.
 func (c *Client) Ops(ctx context.Context, query url.Values) (ops.OpList, error) {
-	var list ops.OpList
-	err := c.Get(ctx, "/v1/ops?"+query.Encode(), &list)
-	return list, err
+	return get[ops.OpList](ctx, c, "/v1/ops?"+query.Encode())
 }
 
 // Applied returns a page of the list of spent nonces.
 func (c *Client) Applied(ctx context.Context, query url.Values) (ops.AppliedList, error) {
-	var list ops.AppliedList
-	err := c.Get(ctx, "/v1/applied?"+query.Encode(), &list)
-	return list, err
+	return get[ops.AppliedList](ctx, c, "/v1/applied?"+query.Encode())
 }
 
 // Recovery returns the operations in flight and why they are.
 func (c *Client) Recovery(ctx context.Context) (ops.Recovery, error) {
-	var r ops.Recovery
-	err := c.Get(ctx, "/v1/recovery", &r)
-	return r, err
+	return get[ops.Recovery](ctx, c, "/v1/recovery")
 }
 
 // FindInFlight finds an operation in flight by its nonce, the beginning of it, or the id of an
@@ -154,9 +149,7 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 		if err != nil {
 			return ops.RecoveryItem{}, err
 		}
-		if n != "" {
-			given = string(n)
-		}
+		given = cmp.Or(string(n), given)
 	}
 	n, err := completeNonce(given, "op in flight", func(string) ([]string, error) {
 		nonces := make([]string, len(r.Ops))

@@ -33,7 +33,7 @@ type Failure struct {
 func Post[T any](ctx context.Context, c *Client, path string, body any, again string) (*T, Failure) {
 	return Change(ctx, again, func(ctx context.Context) (*T, error) {
 		result := new(T)
-		return result, c.call(ctx, http.MethodPost, path, body, result)
+		return result, c.Post(ctx, path, body, result)
 	})
 }
 

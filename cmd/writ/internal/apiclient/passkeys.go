@@ -3,7 +3,6 @@ package apiclient
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 
@@ -48,11 +47,7 @@ func (c *Client) ConfirmPasskey(
 	if err != nil {
 		return ConfirmedPasskey{}, err
 	}
-	reply, err := c.Do(ctx, http.MethodPost, at+"/confirm", map[string]op.Digest{"policy_sha256": file})
-	if err == nil && reply.Problem != nil {
-		err = reply.Problem
-	}
-	if err != nil {
+	if err := c.Post(ctx, at+"/confirm", map[string]op.Digest{"policy_sha256": file}, nil); err != nil {
 		return ConfirmedPasskey{},
 			fmt.Errorf(
 				"%s has the passkey now, but is not in force: %v. "+

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -18,36 +17,30 @@ import (
 
 // Requests returns a page of the list of requests.
 func (c *Client) Requests(ctx context.Context, query url.Values) (requests.OpRequestList, error) {
-	var list requests.OpRequestList
-	err := c.Get(ctx, "/v1/requests?"+query.Encode(), &list)
-	return list, err
+	return get[requests.OpRequestList](ctx, c, "/v1/requests?"+query.Encode())
 }
 
 // Withdraw withdraws or declines a request. It is safe to repeat.
 func (c *Client) Withdraw(ctx context.Context, n op.Nonce, reason string) (*requests.OpRequest, error) {
 	r := new(requests.OpRequest)
-	return r, c.call(ctx, http.MethodPost, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason}, r)
+	return r, c.Post(ctx, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason}, r)
 }
 
 // Bin returns the guests in the recycle bin.
 func (c *Client) Bin(ctx context.Context) (requests.RecycledList, error) {
-	var list requests.RecycledList
-	err := c.Get(ctx, "/v1/bin", &list)
-	return list, err
+	return get[requests.RecycledList](ctx, c, "/v1/bin")
 }
 
 // Dismiss takes a volume off the list of disks that destroys have left behind.
 func (c *Client) Dismiss(ctx context.Context, volume string) (requests.LeftoverList, error) {
 	var list requests.LeftoverList
-	err := c.call(ctx, http.MethodPost, "/v1/bin/leftovers/dismiss", map[string]string{"volume": volume}, &list)
+	err := c.Post(ctx, "/v1/bin/leftovers/dismiss", map[string]string{"volume": volume}, &list)
 	return list, err
 }
 
 // Request returns one request.
 func (c *Client) Request(ctx context.Context, n op.Nonce) (requests.OpRequest, error) {
-	var r requests.OpRequest
-	err := c.Get(ctx, "/v1/requests/"+string(n), &r)
-	return r, err
+	return get[requests.OpRequest](ctx, c, "/v1/requests/"+string(n))
 }
 
 // RequestLink returns the address of a request's page, or "" if the service has no known address for

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -182,12 +181,8 @@ func (c *Change) reload(ctx context.Context) (serial uint64, err error) {
 	case c.isDraft:
 		return 0, c.errDraft()
 	}
-	inForce, err := c.service.Do(ctx, http.MethodPost, "/v1/policy/reload", map[string]op.Digest{"policy_sha256": c.Source()})
-	if err != nil {
+	if err := c.service.Post(ctx, "/v1/policy/reload", map[string]op.Digest{"policy_sha256": c.Source()}, nil); err != nil {
 		return 0, err
-	}
-	if inForce.Problem != nil {
-		return 0, inForce.Problem
 	}
 	summary, err := c.service.Policy(ctx)
 	return summary.Serial, err

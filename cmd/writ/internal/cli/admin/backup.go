@@ -2,12 +2,10 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -82,15 +80,6 @@ func requestBackup(ctx context.Context, f apiclient.Flags, name string) (made re
 	if name != "" {
 		body["name"] = name
 	}
-	r, err := c.Do(ctx, http.MethodPost, "/v1/store/backup", body)
-	switch {
-	case err != nil:
-		return made, err
-	case r.Problem != nil:
-		return made, r.Problem
-	}
-	if err := json.Unmarshal(r.Body, &made); err != nil {
-		return made, fmt.Errorf("ask %s: the answer can't be read: %w", c.Base, err)
-	}
-	return made, nil
+	err = c.Post(ctx, "/v1/store/backup", body, &made)
+	return made, err
 }

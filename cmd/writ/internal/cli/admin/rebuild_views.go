@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -82,12 +81,8 @@ func requestRebuild(ctx context.Context, f apiclient.Flags, names []string) erro
 		return err
 	}
 	for _, name := range names {
-		r, err := c.Do(ctx, http.MethodPost, "/v1/store/rebuild-view", map[string]string{"view": name})
-		if err != nil {
+		if err := c.Post(ctx, "/v1/store/rebuild-view", map[string]string{"view": name}, nil); err != nil {
 			return err
-		}
-		if r.Problem != nil {
-			return r.Problem
 		}
 	}
 	return nil

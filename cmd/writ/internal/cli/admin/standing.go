@@ -106,17 +106,13 @@ func newStandingShowCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show ID", Short: "Show a standing order and its use",
 		Args: console.OneArg("the standing order's id, or its file"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.Open()
-			if err != nil {
-				return err
-			}
-			n, err := findStanding(cmd.Context(), c, args[0])
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
+			n, err := findStanding(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 			var s requests.StandingOrder
-			if err := c.Get(cmd.Context(), "/v1/standing/"+string(n), &s); err != nil {
+			if err := c.Get(ctx, "/v1/standing/"+string(n), &s); err != nil {
 				return err
 			}
 			return a.Show(s, func(w io.Writer) {
@@ -126,7 +122,7 @@ func newStandingShowCmd(a *app) *cobra.Command {
 					writfile.DescribeStanding(console.SafeWriter{W: w}, u.Unverified(), a.Now())
 				}
 			})
-		},
+		}),
 	}
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd

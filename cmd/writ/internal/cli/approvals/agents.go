@@ -30,18 +30,14 @@ requests, and read why one was refused. It can't approve anything.
 It takes a token with the scope agent and no other. docs/agents.md has the set-up.`,
 		Example: "  writ token create claude --scope agent --owner alice --out claude.token\n  writ mcp --token-file claude.token",
 		Args:    console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			service, err := f.Open()
-			if err != nil {
-				return err
-			}
-			err = newAgentServer(service, version).Run(cmd.Context(),
+		RunE: f.WithClient(func(ctx context.Context, service *apiclient.Client, _ []string) error {
+			err := newAgentServer(service, version).Run(ctx,
 				&mcp.IOTransport{Reader: io.NopCloser(c.In), Writer: unclosed{c.Out}})
 			if errors.Is(err, context.Canceled) { // the usual way for an agent to stop the server
 				return nil
 			}
 			return err
-		},
+		}),
 	}
 	f.Register(cmd)
 	return cmd

@@ -303,14 +303,10 @@ func (a *app) destroyNow(ctx context.Context, c *apiclient.Client, f requestFlag
 	if there.Since.IsZero() {
 		return fmt.Errorf("%s %d hasn't reached the recycle bin: see writ bin ls", g.Type, g.VMID)
 	}
-	r, err := c.Request(ctx, op.Nonce(there.Nonce))
-	if err != nil {
-		return err
-	}
-	v, err := reviewOf(op.Nonce(there.Nonce), r)
+	v, err := readReview(ctx, c, op.Nonce(there.Nonce))
 	if err != nil {
 		return err
 	}
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
-	return a.request(ctx, f, client.Request{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
+	return a.request(ctx, c, f, client.Request{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
 }

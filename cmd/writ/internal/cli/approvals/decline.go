@@ -64,13 +64,9 @@ Exit codes:
 			}
 			var all outcomes
 			for _, n := range nonces {
-				o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/withdraw",
-					map[string]string{"reason": cmp.Or(reason, request.NoReason)}, "Decline it again to be certain.")
-				if o.Problem != nil {
-					o.Code = apiclient.ExitCodeOfVoid(o.Problem)
-					if o.Problem.Reason == route.ScopeMissing {
-						o.Code = console.ExitRefused
-					}
+				o := withdrawRequest(ctx, c, n, cmp.Or(reason, request.NoReason), "Decline it again to be certain.")
+				if o.Problem != nil && o.Problem.Reason == route.ScopeMissing {
+					o.Code = console.ExitRefused
 				}
 				if err := a.addOutcome(&all, o, declinedText); err != nil {
 					return err

@@ -110,7 +110,7 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 		case err != nil:
 			return o, err
 		case p.Reason == route.NotFound: // an older service lacks the route
-			o = postRequest(ctx, c, "/v1/requests/"+there.Nonce+"/withdraw", map[string]string{"reason": reason}, again)
+			o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again)
 		}
 	}
 	if o.Problem != nil {

@@ -26,17 +26,13 @@ func newBinDismissCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dismiss VOLUME", Short: "Stop listing a disk that a destroy has left behind", Args: console.OneArg("a volume"),
 		Example: "  writ bin dismiss local-lvm:vm-105-disk-0",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.Open()
-			if err != nil {
-				return err
-			}
-			list, err := c.Dismiss(cmd.Context(), args[0])
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
+			list, err := c.Dismiss(ctx, args[0])
 			if err != nil {
 				return err
 			}
 			return a.Show(list, func(w io.Writer) { fmt.Fprintf(w, "dismissed: %s stays on its storage\n", args[0]) })
-		},
+		}),
 	}
 	f.Register(cmd)
 	return cmd

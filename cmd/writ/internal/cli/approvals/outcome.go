@@ -25,8 +25,13 @@ type requestOutcome struct {
 	apiclient.Failure
 }
 
-func postRequest(ctx context.Context, c *apiclient.Client, path string, body any, again string) (o requestOutcome) {
-	o.Request, o.Failure = apiclient.Post[requests.OpRequest](ctx, c, path, body, again)
+func withdrawRequest(ctx context.Context, c *apiclient.Client, n op.Nonce, reason, again string) (o requestOutcome) {
+	o.Request, o.Failure = apiclient.Change(ctx, again, func(ctx context.Context) (*requests.OpRequest, error) {
+		return c.Withdraw(ctx, n, reason)
+	})
+	if o.Problem != nil {
+		o.Code = apiclient.ExitCodeOfVoid(o.Problem)
+	}
 	return o
 }
 

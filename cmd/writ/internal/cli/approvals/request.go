@@ -74,12 +74,17 @@ With --wait also:
 			switch {
 			case err != nil:
 				return err
-			case len(bodies) == 1:
-				return a.request(cmd.Context(), f, bodies[0])
-			case f.wait:
+			case f.wait && len(bodies) > 1:
 				return console.Usagef("--wait is for one request: leave it out, and see writ requests ls")
 			}
-			return a.requestSeveral(cmd.Context(), f, bodies)
+			c, err := f.client.Open()
+			if err != nil {
+				return err
+			}
+			if len(bodies) > 1 {
+				return a.requestSeveral(cmd.Context(), c, bodies)
+			}
+			return a.request(cmd.Context(), c, f, bodies[0])
 		},
 	}
 	f.client.Register(cmd)
@@ -149,11 +154,7 @@ func (f *requestFlags) bodies() ([]client.Request, error) {
 
 const checkBeforeRepeating = "Check writ requests ls before you ask again: that would be another request."
 
-func (a *app) request(ctx context.Context, f requestFlags, body client.Request) error {
-	c, err := f.client.Open()
-	if err != nil {
-		return err
-	}
+func (a *app) request(ctx context.Context, c *apiclient.Client, f requestFlags, body client.Request) error {
 	made := makeRequest(ctx, c, body)
 	show := func(w io.Writer, r *requests.OpRequest) {
 		madeText(w, r, f.wait)
@@ -179,11 +180,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body client.Request) 
 }
 
 // requestSeveral makes a request for each guest.
-func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []client.Request) error {
-	c, err := f.client.Open()
-	if err != nil {
-		return err
-	}
+func (a *app) requestSeveral(ctx context.Context, c *apiclient.Client, bodies []client.Request) error {
 	var all outcomes
 	var made []string
 	for _, body := range bodies {

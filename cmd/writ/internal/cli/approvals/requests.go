@@ -148,11 +148,7 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/withdraw",
-				map[string]string{"reason": reason}, "Withdraw it again to be certain.")
-			if o.Problem != nil {
-				o.Code = apiclient.ExitCodeOfVoid(o.Problem)
-			}
+			o := withdrawRequest(ctx, c, n, reason, "Withdraw it again to be certain.")
 			if o.Code == console.ExitInFlight && !a.JSON {
 				if r, err := c.Request(ctx, n); err == nil && opOf(&r).Code != console.ExitInFlight {
 					fmt.Fprintln(a.Out, "Too late to withdraw it: the operation has ended.")

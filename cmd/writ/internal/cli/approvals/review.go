@@ -2,6 +2,7 @@ package approvals
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
@@ -26,6 +28,14 @@ type review struct {
 	lost op.Plan
 	// differs says why lost isn't the list that the request is bound to, or is empty.
 	differs string
+}
+
+func readReview(ctx context.Context, c *apiclient.Client, n op.Nonce) (*review, error) {
+	r, err := c.Request(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	return reviewOf(n, r)
 }
 
 // reviewOf parses a request's document. It doesn't trust what the service says about it.

@@ -1,6 +1,7 @@
 package approvals
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -17,31 +18,23 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 		Use: "show ID", Short: "Show what a request orders, who has approved, and what became of it",
 		Args:        console.OneArg("the request's id, or its guest"),
 		Annotations: console.FlagHints{"--wait": "To wait for the request, run writ status ID --wait end"},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.Open()
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
+			n, err := c.FindRequest(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			n, err := c.FindRequest(cmd.Context(), args[0])
+			v, err := readReview(ctx, c, n)
 			if err != nil {
 				return err
 			}
-			r, err := c.Request(cmd.Context(), n)
-			if err != nil {
-				return err
-			}
-			v, err := reviewOf(n, r)
-			if err != nil {
-				return err
-			}
-			return a.Show(r, func(w io.Writer) {
+			return a.Show(v.said, func(w io.Writer) {
 				v.print(w, a.Now())
-				if !r.IsWaiting() {
+				if !v.said.IsWaiting() {
 					fmt.Fprintln(w)
-					endedText(console.SafeWriter{W: w}, &r)
+					endedText(console.SafeWriter{W: w}, &v.said)
 				}
 			})
-		},
+		}),
 	}
 	asof.Register(a.Console, cmd, &f, asof.Guests)
 	f.CompleteRequests(cmd)

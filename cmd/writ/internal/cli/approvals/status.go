@@ -64,15 +64,11 @@ Exit codes with an id:
   5  it has ended without running, or is stranded
   7  it has failed`,
 		Args: func(cmd *cobra.Command, args []string) error { return checkOrderArgs(cmd, args, wait) },
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.Open()
-			if err != nil {
-				return err
-			}
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
 			if len(args) == 1 {
-				return a.showOrder(cmd.Context(), c, args[0], wait)
+				return a.showOrder(ctx, c, args[0], wait)
 			}
-			s, err := readStatus(cmd.Context(), c)
+			s, err := readStatus(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -80,7 +76,7 @@ Exit codes with an id:
 				return err
 			}
 			return console.ExitWith(console.ExitFailed)
-		},
+		}),
 	}
 	asof.Register(a.Console, cmd, &f, asof.Ops+", and "+asof.Guests)
 	cmd.Flags().StringVar(&wait, "wait", "", "with an id: wait for the next change, or for the end (change, end)")

@@ -19,13 +19,6 @@ import (
 // reviewAll reads requests, each followed by the shutdown that it waits for.
 func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*review, error) {
 	var all []*review
-	read := func(n op.Nonce) (*review, error) {
-		r, err := c.Request(ctx, n)
-		if err != nil {
-			return nil, err
-		}
-		return reviewOf(n, r)
-	}
 	add := func(v *review) {
 		if !slices.ContainsFunc(all, func(known *review) bool { return known.order.Nonce == v.order.Nonce }) {
 			all = append(all, v)
@@ -36,7 +29,7 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 		if err != nil {
 			return nil, err
 		}
-		v, err := read(n)
+		v, err := readReview(ctx, c, n)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +37,7 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 		if v.order.After == "" || !v.said.IsOpen() {
 			continue
 		}
-		stop, err := read(v.order.After)
+		stop, err := readReview(ctx, c, v.order.After)
 		var p *route.Problem
 		switch {
 		case errors.As(err, &p) && p.Reason == route.NotFound: // it is about to be recorded, or the service crashed before that

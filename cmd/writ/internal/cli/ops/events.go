@@ -39,7 +39,7 @@ still be submitted.`,
   writ events tail --streams gate- --follow`,
 		Args:        console.NoArgs,
 		Annotations: console.FlagHints{"--export": "To see an op's events in an export, run writ ops show ID --export FILE"},
-		RunE:        func(cmd *cobra.Command, _ []string) error { return a.tail(cmd.Context(), f) },
+		RunE:        f.WithClient(func(ctx context.Context, c *apiclient.Client, _ []string) error { return a.tail(ctx, c, f) }),
 	}
 	f.Register(cmd)
 	fl := cmd.Flags()
@@ -52,11 +52,7 @@ still be submitted.`,
 	return cmd
 }
 
-func (a *app) tail(ctx context.Context, f tailFlags) error {
-	c, err := f.Open()
-	if err != nil {
-		return err
-	}
+func (a *app) tail(ctx context.Context, c *apiclient.Client, f tailFlags) error {
 	t := &tailer{app: a, flags: f}
 	api := c.API()
 	api.OnRetry = t.onRetry

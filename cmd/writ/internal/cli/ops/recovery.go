@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -143,17 +144,13 @@ func newRecoveryShowCmd(a *app) *cobra.Command {
 		Long: `Shows the state of an operation in flight, what is known and missing, and what to check before
 settling it. Give the eight digits that lists show, or the op that writ submit shows.`,
 		Args: console.OneArg("the id that lists show"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.Open()
-			if err != nil {
-				return err
-			}
-			it, err := c.FindInFlight(cmd.Context(), args[0])
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
+			it, err := c.FindInFlight(ctx, args[0])
 			if err != nil {
 				return err
 			}
 			return a.Show(it, func(w io.Writer) { recoveryItemText(w, it, a.Now()) })
-		},
+		}),
 	}
 	asof.Register(a.Console, cmd, &f, asof.Recovery)
 	return cmd

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -24,12 +25,8 @@ func newOpsShowCmd(a *app) *cobra.Command {
 writ submit or writ inspect has printed.`,
 		Args:        console.OneArg("the id that lists show"),
 		Annotations: console.FlagHints{"--wait": "To wait for the op, run writ status ID --wait end"},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := f.Open()
-			if err != nil {
-				return err
-			}
-			nonce, err := c.FindNonce(cmd.Context(), args[0])
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
+			nonce, err := c.FindNonce(ctx, args[0])
 			if errors.Is(err, apiclient.ErrUnknownID) {
 				return fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s", err, args[0])
 			}
@@ -37,11 +34,11 @@ writ submit or writ inspect has printed.`,
 				return err
 			}
 			var o ops.Op
-			if err := c.Get(cmd.Context(), "/v1/ops/"+string(nonce), &o); err != nil {
+			if err := c.Get(ctx, "/v1/ops/"+string(nonce), &o); err != nil {
 				return err
 			}
 			return a.Show(o, func(w io.Writer) { opText(w, o) })
-		},
+		}),
 	}
 	asof.Register(a.Console, cmd, &f, asof.Ops)
 	return cmd
