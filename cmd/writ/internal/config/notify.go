@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/notify"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -117,19 +118,11 @@ func (c *Config) checkNotify() *keyError {
 		}
 		for _, k := range n.Of {
 			if !slices.Contains(notice.Kinds(), k) {
-				return bad("of", "some of "+kindNames(), "%q is unknown", k)
+				return bad("of", "some of "+console.List(notice.Kinds()), "%q is unknown", k)
 			}
 		}
 	}
 	return nil
-}
-
-func kindNames() string {
-	var names []string
-	for _, k := range notice.Kinds() {
-		names = append(names, string(k))
-	}
-	return strings.Join(names, ", ")
 }
 
 // Recipients returns the recipients, with addresses and secrets read from their files.

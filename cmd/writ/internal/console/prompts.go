@@ -27,22 +27,8 @@ func (c *Console) Confirm(ctx context.Context, question string) (bool, error) {
 		return false, Usagef("standard input is not a terminal, so %q can't be answered: check the output above and add --yes",
 			strings.TrimSpace(question))
 	}
-	fmt.Fprintf(c.Err, "%s [y/N] ", question)
-	line, err := untilInterrupted(ctx, func() (string, error) {
-		return bufio.NewReader(io.LimitReader(c.In, 1024)).ReadString('\n')
-	})
-	if err != nil && line == "" {
-		fmt.Fprintln(c.Err)
-		if errors.Is(err, ErrInterrupted) {
-			return false, err
-		}
-		return false, nil
-	}
-	switch strings.ToLower(strings.TrimSpace(line)) {
-	case "y", "yes":
-		return true, nil
-	}
-	return false, nil
+	answer, err := c.Choose(ctx, question)
+	return answer == "y", err
 }
 
 // Ask asks for a line. Without a terminal or an answer it returns the default.
@@ -70,12 +56,17 @@ func (c *Console) Ask(ctx context.Context, question, usual string) (string, erro
 // Agree asks for consent to sign, unless it was already given. Refusal ends the program with
 // ExitFailed.
 func (c *Console) Agree(ctx context.Context, already bool, question string) error {
+	return c.ConfirmOrExit(ctx, already, question, "Not signed. Nothing was written.")
+}
+
+// ConfirmOrExit asks a question, unless the user has already agreed. After a no, it prints declined, and returns ExitFailed as an error.
+func (c *Console) ConfirmOrExit(ctx context.Context, already bool, question, declined string) error {
 	if already {
 		return nil
 	}
 	ok, err := c.Confirm(ctx, question)
 	if err == nil && !ok {
-		fmt.Fprintln(c.Err, "Not signed. Nothing was written.")
+		fmt.Fprintln(c.Err, declined)
 		return ExitWith(ExitFailed)
 	}
 	return err

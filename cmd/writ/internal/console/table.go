@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -246,11 +247,15 @@ func TotalBytes(known int64, incomplete bool) string {
 func HumanBytes(n int64) string { return text.Bytes(n) }
 
 // OrDash replaces an empty cell with a dash.
-func OrDash(s string) string {
-	if s == "" {
-		return "-"
+func OrDash(s string) string { return cmp.Or(s, "-") }
+
+// List joins words with commas.
+func List[S ~string](words []S) string {
+	plain := make([]string, len(words))
+	for i, word := range words {
+		plain[i] = string(word)
 	}
-	return s
+	return strings.Join(plain, ", ")
 }
 
 // Count formats a number with its noun.

@@ -107,13 +107,8 @@ func Confirm(ctx context.Context, c *console.Console, url, expected string, show
 		return "", console.Usagef("the certificate can't be confirmed without a terminal: "+
 			"compare it, and add --fingerprint %s", shown.Fingerprint)
 	}
-	ok, err := c.Confirm(ctx, "Is it the same?")
-	if err != nil {
+	if err := c.ConfirmOrExit(ctx, false, "Is it the same?", "Nothing was sent to the host, and nothing was written."); err != nil {
 		return "", err
-	}
-	if !ok {
-		c.Say("Nothing was sent to the host, and nothing was written.")
-		return "", console.ExitWith(console.ExitFailed)
 	}
 	return shown.Fingerprint, nil
 }

@@ -49,12 +49,9 @@ func Follow(ctx context.Context, con *console.Console, c *config.Config, record 
 	if !yes {
 		con.Say("From now on, writ follows renewals. It trusts the cluster's authority, public certificates for the\n"+
 			"nodes' names, and what a trusted node vouches for. This will be changed in %s:\n%s", d.Path, d.Difference())
-		if ok, err := con.Confirm(ctx, "\nChange it?"); err != nil {
-			return err
-		} else if !ok {
-			con.Say("Nothing was changed.")
-			return console.ExitWith(console.ExitFailed)
-		}
+	}
+	if err := con.ConfirmOrExit(ctx, yes, "\nChange it?", "Nothing was changed."); err != nil {
+		return err
 	}
 	if err := trustfiles.WriteRecord(TrustPath(c), record); err != nil { // first, because the service follows the configuration at once
 		return err

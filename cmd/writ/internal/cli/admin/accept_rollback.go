@@ -95,15 +95,8 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		a.Say("Guest %d was kept after this copy was made, and stays kept.", g.VMID)
 	}
 	console.PrintWarnings(a.Err, since.Warnings())
-	if !f.yes {
-		ok, err := a.Confirm(ctx, "Accept this copy as the valid one?")
-		if err != nil {
-			return err
-		}
-		if !ok {
-			fmt.Fprintln(a.Err, "Nothing was changed.")
-			return console.ExitWith(console.ExitFailed)
-		}
+	if err := a.ConfirmOrExit(ctx, f.yes, "Accept this copy as the valid one?", "Nothing was changed."); err != nil {
+		return err
 	}
 	warnings, err := policychange.RestoreVetoes(c.Policy.Path, since, a.Now())
 	if err != nil {

@@ -100,15 +100,9 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err := checkSourceIsNewest(ctx, source, from); err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
-	if !f.yes {
-		ok, err := a.Confirm(ctx, fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID()))
-		if err != nil {
-			return err
-		}
-		if !ok {
-			fmt.Fprintln(a.Err, "Nothing was changed.")
-			return console.ExitWith(console.ExitFailed)
-		}
+	question := fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID())
+	if err := a.ConfirmOrExit(ctx, f.yes, question, "Nothing was changed."); err != nil {
+		return err
 	}
 	report, err := ledger.Move(ctx, from.Agent, source, target, a.copyProgress())
 	if err != nil {

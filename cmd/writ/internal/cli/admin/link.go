@@ -63,5 +63,5 @@ func linkText(w io.Writer, v linkView) {
 	}
 	fmt.Fprintf(w, "%s signs in to the web page with this link, once, until %s:\n\n%s\n\n",
 		v.Name, v.Until.Local().Format("15:04 MST"), link)
-	fmt.Fprintf(w, "The browser that opens it may %s for 30 days, or until: writ token revoke %s\n", scopesText(v.Scopes), v.Name)
+	fmt.Fprintf(w, "The browser that opens it may %s for 30 days, or until: writ token revoke %s\n", console.List(v.Scopes), v.Name)
 }

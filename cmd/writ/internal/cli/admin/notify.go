@@ -84,13 +84,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 		}
 		results = append(results, result)
 	}
-	if err := a.Show(results, func(w io.Writer) { notifyTestText(w, results) }); err != nil {
-		return err
-	}
-	if failed {
-		return console.ExitWith(console.ExitFailed)
-	}
-	return nil
+	return a.ShowCheck(results, !failed, func(w io.Writer) { notifyTestText(w, results) })
 }
 
 // stuckRecipients returns what the running service says about each recipient that it can't reach.

@@ -123,16 +123,10 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 			s.Reload = policychange.EffectOfReload(ctx, c, a.Now())
 		}
 	}
-	if err := a.Show(s, func(w io.Writer) {
+	return a.ShowCheck(s, s.OK, func(w io.Writer) {
 		s.text(console.SafeWriter{W: w}, err)
 		s.Reload.Print(w)
-	}); err != nil {
-		return err
-	}
-	if !s.OK {
-		return console.ExitWith(console.ExitFailed)
-	}
-	return nil
+	})
 }
 
 func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
@@ -305,10 +299,6 @@ func (r roleSummary) signs() string {
 
 // ruleWords describes a rule.
 func ruleWords(r gate.Rule) string {
-	classes := make([]string, len(r.Classes))
-	for i, c := range r.Classes {
-		classes[i] = string(c)
-	}
 	join := func(between string, parts ...string) string {
 		return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), between)
 	}
@@ -322,7 +312,7 @@ func ruleWords(r gate.Rule) string {
 	for _, t := range r.On.Topics {
 		topics = append(topics, string(t))
 	}
-	s := strings.Join(classes, ", ") + " on " + join(", or ",
+	s := console.List(r.Classes) + " on " + join(", or ",
 		named("VMID", r.On.VMIDs), named("pool", r.On.Pools),
 		named("all volumes on storage", r.On.Storages), named("topic", topics))
 	only := join(" and ", named("name", r.Only.Names), named("every tag of", r.Only.Tags), named("node", r.Only.Nodes))

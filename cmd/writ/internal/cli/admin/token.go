@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -201,7 +200,7 @@ func createdText(w io.Writer, v tokenView) {
 	if v.Owner != "" {
 		whose += ", who acts for " + v.Owner
 	}
-	fmt.Fprintf(w, "token of %s (%s), good %s\n", whose, scopesText(v.Scopes), untilText(v))
+	fmt.Fprintf(w, "token of %s (%s), good %s\n", whose, console.List(v.Scopes), untilText(v))
 	if v.Owner == "" && (slices.Contains(v.Scopes, route.ScopeRequest) || slices.Contains(v.Scopes, route.ScopeAgent)) {
 		// Without an owner, the service can't connect a script with its person.
 		fmt.Fprintf(w, "Whatever it asks for is requested by %s. "+
@@ -212,14 +211,6 @@ func createdText(w io.Writer, v tokenView) {
 		return
 	}
 	fmt.Fprintf(w, "\n%s\n\nIt is shown this once; only its SHA-256 is kept.\n", v.Token)
-}
-
-func scopesText(scopes []route.Scope) string {
-	names := make([]string, len(scopes))
-	for i, s := range scopes {
-		names[i] = string(s)
-	}
-	return strings.Join(names, ", ")
 }
 
 func untilText(v tokenView) string {
@@ -267,7 +258,7 @@ func tokensText(w io.Writer, views []tokenView, inline int) {
 		fmt.Fprintln(t, "NAME\tSCOPES\tMADE\tGOOD\tBROWSERS\tOWNER")
 		for _, v := range views {
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n",
-				v.Name, scopesText(v.Scopes), console.Time(v.Created), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
+				v.Name, console.List(v.Scopes), console.Time(v.Created), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
 		}
 		_ = t.Flush()
 	}

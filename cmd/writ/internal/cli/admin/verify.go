@@ -66,13 +66,7 @@ func (a *app) verifyStore(ctx context.Context, path string) (err error) {
 		Broken:  chains.Broken,
 		OK:      len(chains.Broken) == 0,
 	}
-	if err := a.Show(v, v.text); err != nil {
-		return err
-	}
-	if !v.OK {
-		return console.ExitWith(console.ExitFailed)
-	}
-	return nil
+	return a.ShowCheck(v, v.OK, v.text)
 }
 
 func (v storeVerifyResult) text(w io.Writer) {

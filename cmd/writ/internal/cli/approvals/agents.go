@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -132,13 +131,9 @@ func (s *server) checkToken(ctx context.Context) error {
 		return err
 	}
 	if !slices.Equal(session.Scopes, []route.Scope{route.ScopeAgent}) {
-		names := make([]string, len(session.Scopes))
-		for i, scope := range session.Scopes {
-			names[i] = string(scope)
-		}
 		return fmt.Errorf("an agent needs a token of its own with the scope agent alone, and this one has %s; "+
 			"the service's administrator creates it: "+
-			"writ token create NAME --scope agent --owner PERSON", strings.Join(names, ", "))
+			"writ token create NAME --scope agent --owner PERSON", console.List(session.Scopes))
 	}
 	s.allowed = true
 	return nil

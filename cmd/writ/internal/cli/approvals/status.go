@@ -72,10 +72,7 @@ Exit codes with an id:
 			if err != nil {
 				return err
 			}
-			if err := a.Show(s, func(w io.Writer) { s.text(console.SafeWriter{W: w}) }); err != nil || s.OK {
-				return err
-			}
-			return console.ExitWith(console.ExitFailed)
+			return a.ShowCheck(s, s.OK, func(w io.Writer) { s.text(console.SafeWriter{W: w}) })
 		}),
 	}
 	asof.Register(a.Console, cmd, &f, asof.Ops+", and "+asof.Guests)

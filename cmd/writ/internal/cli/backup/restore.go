@@ -279,15 +279,8 @@ func (r *restoration) confirm(ctx context.Context) error {
 	}
 	r.Say("\nEverything that was signed before becomes void, and all browsers are signed out.\n" +
 		"If the old machine ever runs again, it can destroy guests that you have kept here.\n")
-	if r.f.yes {
-		return nil
-	}
-	off, err := r.Confirm(ctx, "Is the old machine off for good?")
-	if err == nil && !off {
-		r.Say("Nothing was changed. Turn it off first, and make sure that it doesn't start at boot.")
-		return console.ExitWith(console.ExitFailed)
-	}
-	return err
+	return r.ConfirmOrExit(ctx, r.f.yes, "Is the old machine off for good?",
+		"Nothing was changed. Turn it off first, and make sure that it doesn't start at boot.")
 }
 
 // confirmOlderPolicy asks for confirmation if the policy has changed since the backup, and the newer one can't be recovered.

@@ -48,16 +48,10 @@ func listBypass(ctx context.Context, c *console.Console, o Options, emergency ne
 		Protection protection `json:"protection"`
 	}{b, f, unprotected}
 	colours := palette(console.IsColoured(c.Out))
-	if err := c.Show(shown, func(w io.Writer) {
+	return c.ShowCheck(shown, b.Complete, func(w io.Writer) {
 		bypassText(console.SafeWriter{W: w}, colours, b, f)
 		unprotected.text(console.SafeWriter{W: w})
-	}); err != nil {
-		return err
-	}
-	if !b.Complete {
-		return console.ExitWith(console.ExitFailed)
-	}
-	return nil
+	})
 }
 
 // markHidden marks tokens whose secrets only writ has: their clients can only use the gateway. That

@@ -173,13 +173,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	}
 	dr.diagnosis.OK = !slices.ContainsFunc(dr.diagnosis.Checks, func(o Finding) bool { return o.State == Fail })
 	colours, brief := palette(console.IsColoured(c.Out)), console.IsTerminal(c.Out) && !o.All
-	if err := c.Show(dr.diagnosis, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, colours, brief) }); err != nil {
-		return err
-	}
-	if !dr.diagnosis.OK {
-		return console.ExitWith(console.ExitFailed)
-	}
-	return nil
+	return c.ShowCheck(dr.diagnosis, dr.diagnosis.OK, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, colours, brief) })
 }
 
 const doctorLong = `Checks everything that a service needs, changes nothing, and reports each finding with what to

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
@@ -90,13 +90,9 @@ func (dr *doctor) warnOfMissingTopics(d *Diagnosis, doc gate.PolicyDocument) {
 	if dr.conf.Serve.ProxmoxListen == "" {
 		return
 	}
-	var topics []string
-	for _, topic := range ownerrole.MissingTopics(doc) {
-		topics = append(topics, string(topic))
-	}
-	if len(topics) > 0 {
+	if topics := ownerrole.MissingTopics(doc); len(topics) > 0 {
 		d.add(Warn, "policy", "sudo writ setup --complete-policy yes",
-			"no role allows %s with the topics %s, so the gateway refuses these calls", op.HostCall, strings.Join(topics, ", "))
+			"no role allows %s with the topics %s, so the gateway refuses these calls", op.HostCall, console.List(topics))
 	}
 }
 

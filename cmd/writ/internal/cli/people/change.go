@@ -265,15 +265,8 @@ func (c *personChange) apply(ctx context.Context) error {
 			return err
 		}
 	}
-	if !c.f.yes {
-		agreed, err := c.Confirm(ctx, "Change it?")
-		if err != nil {
-			return err
-		}
-		if !agreed {
-			c.Say("Nothing was changed.")
-			return console.ExitWith(console.ExitFailed)
-		}
+	if err := c.ConfirmOrExit(ctx, c.f.yes, "Change it?", "Nothing was changed."); err != nil {
+		return err
 	}
 	if err := c.policy.Write(); err != nil {
 		return err

@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
@@ -160,10 +159,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 		return err
 	}
 	r.Page, r.Warnings = g.conf.Serve.LinkedPage(), slices.Concat(g.warnings, ignored)
-	if err := g.Show(r, func(w io.Writer) { g.printSummary(w, r, changed) }); err != nil || len(g.warnings) == 0 {
-		return err
-	}
-	return console.ExitWith(console.ExitFailed)
+	return g.ShowCheck(r, len(g.warnings) == 0, func(w io.Writer) { g.printSummary(w, r, changed) })
 }
 
 // needsManualStart reports whether the user has to start or restart the service.

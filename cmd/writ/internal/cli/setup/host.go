@@ -203,15 +203,9 @@ func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSessi
 	for _, s := range steps {
 		a.Say("  %s", s.Command)
 	}
-	if !yes {
-		ok, err := a.Confirm(ctx, "\nChange it?")
-		if err != nil {
-			return err
-		}
-		if !ok {
-			a.Say("Nothing was changed on the host. To make the changes by hand, run these commands as root on a node.")
-			return console.ExitWith(console.ExitFailed)
-		}
+	const declined = "Nothing was changed on the host. To make the changes by hand, run these commands as root on a node."
+	if err := a.ConfirmOrExit(ctx, yes, "\nChange it?", declined); err != nil {
+		return err
 	}
 	hadSecret := !files.Missing(p.TokenSecretFile)
 	if err := host.takeAll(ctx, p, steps); err != nil {

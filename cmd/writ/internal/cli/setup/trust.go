@@ -293,10 +293,7 @@ func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
 		}
 	}
 	result, all := r.result()
-	if err := a.Show(result, result.text); err != nil || all {
-		return err
-	}
-	return console.ExitWith(console.ExitFailed)
+	return a.ShowCheck(result, all, result.text)
 }
 
 // trustThisNode accepts a new certificate that is among this node's files. The service can't read those.

@@ -110,13 +110,7 @@ func (a *app) inspect(path string, f inspectFlags) error {
 			return err
 		}
 	}
-	if err := a.Show(v, func(w io.Writer) { v.text(console.SafeWriter{W: w}, now) }); err != nil {
-		return err
-	}
-	if v.Decision != nil && !v.Decision.Accepted {
-		return console.ExitWith(console.ExitFailed)
-	}
-	return nil
+	return a.ShowCheck(v, v.Decision == nil || v.Decision.Accepted, func(w io.Writer) { v.text(console.SafeWriter{W: w}, now) })
 }
 
 // verify adds the gate's decision and the state of each signature.
