@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -72,10 +73,8 @@ func (c *Config) checkListen() *keyError {
 
 func (c *Config) checkRest() *keyError {
 	oneOf := func(key, got string, allowed ...string) *keyError {
-		for _, a := range allowed {
-			if got == a {
-				return nil
-			}
+		if slices.Contains(allowed, got) {
+			return nil
 		}
 		return &keyError{key, fmt.Sprintf("%q is unknown", got), "one of " + strings.Join(allowed, ", ")}
 	}

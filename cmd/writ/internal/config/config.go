@@ -244,9 +244,7 @@ func (c *Config) resolvePaths(dir string) {
 		&c.Store.Views: base + "-views", &c.Store.Backups: base + "-backups",
 		&c.Store.HighWater: DefaultHighWater(base), &c.Serve.ProxmoxChanges: base + "-changes",
 	} {
-		if *p == "" {
-			*p = fallback
-		}
+		*p = cmp.Or(*p, fallback)
 	}
 }
 

@@ -74,15 +74,17 @@ func (p *PolicyFile) Explain(err error) error {
 	return out
 }
 
-// PolicyOrNil returns the policy in a file, or nil if it is invalid.
-func PolicyOrNil(path string) *gate.Policy {
+// CompilePolicy reads a policy file and compiles it.
+func CompilePolicy(path string) (*gate.Policy, error) {
 	file, err := ReadPolicy(path)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	policy, err := file.Compile(1)
-	if err != nil {
-		return nil
-	}
+	return file.Compile(1)
+}
+
+// PolicyOrNil returns the policy in a file, or nil if it is invalid.
+func PolicyOrNil(path string) *gate.Policy {
+	policy, _ := CompilePolicy(path)
 	return policy
 }

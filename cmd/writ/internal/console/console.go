@@ -48,13 +48,11 @@ func (e *ExitError) Error() string { return fmt.Sprintf("exit code %d", e.Code) 
 
 // End prints a command's error, unless it is an ExitError, and returns the exit code.
 func (c *Console) End(err error) int {
-	var shown *ExitError
-	if errors.As(err, &shown) {
+	if shown, ok := errors.AsType[*ExitError](err); ok {
 		return shown.Code
 	}
 	c.PrintError(err)
-	var usage *UsageError
-	if errors.As(err, &usage) {
+	if errors.As(err, new(*UsageError)) {
 		return ExitUsage
 	}
 	return ExitFailed

@@ -31,12 +31,8 @@ func (t *hostToken) dueAt(now time.Time) (expires time.Time, due bool) {
 // start warns in time of an API token that expires. Each instance may have its own.
 func (t *hostToken) start(_ context.Context, w *workers) error {
 	w.run(func(ctx context.Context) {
-		for {
-			t.check(ctx)
-			if (clock.System{}).Wait(ctx, hostTokenEvery) != nil {
-				return
-			}
-		}
+		t.check(ctx)
+		w.every(hostTokenEvery, t.check)
 	})
 	return nil
 }

@@ -31,12 +31,8 @@ func (r *releases) start(_ context.Context, w *workers) error {
 		case <-ctx.Done():
 			return
 		}
-		for {
-			r.check(ctx)
-			if (clock.System{}).Wait(ctx, releaseInterval) != nil {
-				return
-			}
-		}
+		r.check(ctx)
+		w.every(releaseInterval, r.check)
 	})
 	return nil
 }

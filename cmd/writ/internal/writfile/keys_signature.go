@@ -58,9 +58,6 @@ func (f *SignatureFlags) Check(cmd *cobra.Command) error {
 // Fingerprint returns that of the key that signs, without asking for a passphrase. It returns "" if
 // the key can't be read; AddTo says why.
 func (f *SignatureFlags) Fingerprint() string {
-	if f.agentKey != "" {
-		return f.agentKey
-	}
 	if f.attach != "" {
 		line, _ := files.ReadPublicKey(f.keyPub)
 		public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)) //nolint:dogsled // only the key matters
@@ -69,7 +66,7 @@ func (f *SignatureFlags) Fingerprint() string {
 		}
 		return ssh.FingerprintSHA256(public)
 	}
-	return FingerprintOf(f.file)
+	return f.KeyFingerprint()
 }
 
 // FingerprintOf returns that of a private key file, without asking for a passphrase, or "" if it can't be read.

@@ -233,8 +233,7 @@ func (f ExpectFlags) Expect(in op.Intent) (signedop.Expect, error) {
 	for _, m := range f.macs {
 		x.MACs = append(x.MACs, strings.ToUpper(m))
 	}
-	x.Volumes = slices.Clone(f.volumes)
-	slices.Sort(x.Volumes)
+	x.Volumes = slices.Sorted(slices.Values(f.volumes))
 	if f.noVolumes {
 		x.Volumes = []string{}
 	}

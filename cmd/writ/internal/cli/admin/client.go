@@ -175,10 +175,7 @@ func (a *app) nameClient(
 		file.Clients = append(file.Clients, entry)
 		return nil
 	}, func() error {
-		if f.out == "" {
-			return nil
-		}
-		return files.WriteNew(f.out, []byte(f.credential+"="+own+"\n"), 0o600)
+		return saveSecret(f.out, f.credential+"="+own)
 	})
 	if err != nil {
 		return v, err

@@ -8,7 +8,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 // A linkView is the output about a new link to the web page.
@@ -33,10 +32,7 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	until := entry.Created.Truncate(time.Second).Add(route.LinkLifetime)
 	entry, err = c.AddLink(page, entry, func(made string) error {
 		link = made
-		if f.out == "" {
-			return nil
-		}
-		return files.WriteNew(f.out, []byte(link+"\n"), 0o600)
+		return saveSecret(f.out, link)
 	})
 	if err != nil {
 		return err

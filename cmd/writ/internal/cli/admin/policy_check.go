@@ -97,11 +97,7 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 		Roles:    []roleSummary{},
 		Benign:   []gate.BenignRule{},
 	}
-	file, err := config.ReadPolicy(path)
-	var policy *gate.Policy
-	if err == nil {
-		policy, err = file.Compile(1)
-	}
+	policy, err := config.CompilePolicy(path)
 	var one *files.YAMLError
 	var many *config.ProblemsError
 	switch {
@@ -144,8 +140,8 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 			}
 			if state := config.WhyKeyDoesNotCount(now, k); state.Exists() {
 				sum.State = state.String()
-			} else if until := config.KeyEnd(k); until != "" {
-				sum.until = until
+			} else {
+				sum.until = config.KeyEnd(k)
 			}
 			p.Keys = append(p.Keys, sum)
 		}

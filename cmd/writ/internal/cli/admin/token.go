@@ -162,11 +162,8 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	secret := config.NewSecret()
 	entry.SHA256 = op.DigestOf([]byte(secret))
 	err = c.AddToken(entry, func() error {
-		if f.out == "" {
-			return nil
-		}
 		// Before the service accepts it: a token that can't be saved must not work.
-		return files.WriteNew(f.out, []byte(secret+"\n"), 0o600)
+		return saveSecret(f.out, secret)
 	})
 	if err != nil {
 		return err
@@ -178,6 +175,14 @@ func (a *app) createToken(f tokenFlags, name string) error {
 		v.Token = secret
 	}
 	return a.Show(v, func(w io.Writer) { createdText(w, v) })
+}
+
+// saveSecret writes a new secret to the file of --out, if that flag is given.
+func saveSecret(out, secret string) error {
+	if out == "" {
+		return nil
+	}
+	return files.WriteNew(out, []byte(secret+"\n"), 0o600)
 }
 
 // ownerWarnings warns if the policy doesn't know a caller's owner, who could then approve the

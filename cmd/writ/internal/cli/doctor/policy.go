@@ -33,8 +33,7 @@ func (dr *doctor) checkPolicy() []Finding {
 	}
 	if err != nil {
 		remedy := "correct it; a service that runs keeps the policy it has"
-		var missing *files.YAMLError
-		if !errors.As(err, &missing) {
+		if !errors.As(err, new(*files.YAMLError)) {
 			remedy = "writ policy check " + path
 		}
 		d.add(Fail, "policy", remedy, "%v", err)

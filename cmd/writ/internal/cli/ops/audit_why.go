@@ -300,8 +300,5 @@ func (f *whyFlags) nonceOf(a *app, cmd *cobra.Command, given string) (string, er
 			return "", err
 		}
 	}
-	if n == "" {
-		return given, nil // it may be the beginning of a nonce
-	}
-	return string(n), nil
+	return cmp.Or(string(n), given), nil // without such an attempt, it may be the beginning of a nonce
 }

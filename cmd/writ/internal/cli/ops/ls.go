@@ -126,10 +126,10 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	if l.vmid != 0 {
 		q.Set("vmid", strconv.Itoa(l.vmid))
 	}
-	for _, t := range []struct{ flag, name, value string }{{"--from", "from", l.from}, {"--until", "until", l.until}} {
+	for _, t := range []struct{ name, value string }{{"from", l.from}, {"until", l.until}} {
 		at, err := pointInTime(t.value, now)
 		if err != nil {
-			return nil, console.Usagef("%s %q: %w", t.flag, t.value, err)
+			return nil, console.Usagef("--%s %q: %w", t.name, t.value, err)
 		}
 		set(t.name, at)
 	}

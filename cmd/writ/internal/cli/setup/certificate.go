@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
@@ -41,16 +40,16 @@ func writeCopy(c *config.Config, folder string, pair tls.Certificate) (changed b
 	if err != nil {
 		return false, err
 	}
-	var text []byte
+	text := ""
 	for _, der := range pair.Certificate {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+		text += pemText("CERTIFICATE", der)
 	}
-	text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	text += pemText("PRIVATE KEY", key)
 	path := filepath.Join(folder, pagecert.CopyName)
-	if files.Holds(path, string(text)) {
+	if files.Holds(path, text) {
 		return false, nil
 	}
-	return true, files.ReplaceForOwnerOf(c.Store.HighWater, path, text)
+	return true, files.ReplaceForOwnerOf(c.Store.HighWater, path, []byte(text))
 }
 
 // renewCertificate replaces the service's copy, if its source has another certificate that is valid for the page.

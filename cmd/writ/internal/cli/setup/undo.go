@@ -88,10 +88,9 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		return fmt.Errorf("remove %s: %w", firstGuest, err)
 	}
 	if len(steps) == 0 {
-		if hadGuest {
-			return nil
+		if !hadGuest {
+			a.Say("The host has nothing that writ setup made for this ledger.")
 		}
-		a.Say("The host has nothing that writ setup made for this ledger.")
 		return nil
 	}
 	if err := a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes); err != nil {

@@ -1,6 +1,7 @@
 package signing
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -115,18 +116,11 @@ func (a *app) inspect(path string, f inspectFlags) error {
 
 // verify adds the gate's decision and the state of each signature.
 func (v *inspection) verify(now time.Time, f inspectFlags) error {
-	file, err := config.ReadPolicy(f.policy)
+	policy, err := config.CompilePolicy(f.policy)
 	if err != nil {
 		return err
 	}
-	policy, err := file.Compile(1)
-	if err != nil {
-		return err
-	}
-	audience := f.audience
-	if audience == "" {
-		audience = v.of.Terms().Audience
-	}
+	audience := cmp.Or(f.audience, v.of.Terms().Audience)
 	agent, ledger, ok := strings.Cut(audience, "/")
 	if !ok {
 		return console.Usagef("--audience: %q is not agent/ledger, as writ init printed it", audience)

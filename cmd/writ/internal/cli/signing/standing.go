@@ -126,9 +126,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return fmt.Errorf("this can't be signed: %w", err)
 	}
-	if f.Out == "" {
-		f.Out = name
-	}
+	f.Out = cmp.Or(f.Out, name)
 	if err := f.CheckNew(); err != nil {
 		return err
 	}
