@@ -206,13 +206,8 @@ func (f Flags) connect() (*Client, error) {
 		}
 	}
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
-	if f.caFile != "" {
-		pem, err := files.ReadCertificates(f.caFile)
-		if err != nil {
-			return nil, fmt.Errorf("--service-ca-file: %w", err)
-		}
-		conf.RootCAs = x509.NewCertPool()
-		conf.RootCAs.AppendCertsFromPEM(pem)
+	if conf.RootCAs, err = files.ReadCAs(f.caFile); err != nil {
+		return nil, fmt.Errorf("--service-ca-file: %w", err)
 	}
 	if (f.certFile == "") != (f.keyFile == "") {
 		return nil, console.Usagef("--client-cert-file and --client-key-file go together")

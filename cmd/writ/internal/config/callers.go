@@ -2,7 +2,6 @@ package config
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -104,12 +103,11 @@ func (c Clients) RequestCertificates(conf *tls.Config) error {
 	if c.CAFile == "" || conf == nil {
 		return nil
 	}
-	pem, err := files.ReadCertificates(c.CAFile)
+	cas, err := files.ReadCAs(c.CAFile)
 	if err != nil {
 		return fmt.Errorf("clients.ca_file: %w", err)
 	}
-	conf.ClientCAs = x509.NewCertPool()
-	conf.ClientCAs.AppendCertsFromPEM(pem)
+	conf.ClientCAs = cas
 	conf.ClientAuth = tls.VerifyClientCertIfGiven
 	if c.Required {
 		conf.ClientAuth = tls.RequireAndVerifyClientCert

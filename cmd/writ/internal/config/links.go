@@ -105,8 +105,6 @@ func (t TokenEntry) fits(asked TokenEntry) error {
 }
 
 func sameScopes(a, b []route.Scope) bool {
-	a, b = slices.Clone(a), slices.Clone(b)
-	slices.Sort(a)
-	slices.Sort(b)
+	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	return slices.Equal(slices.Compact(a), slices.Compact(b))
 }

@@ -2,9 +2,7 @@ package config
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -188,7 +186,7 @@ func (n Notify) collector() (notice.EventTarget, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url_file: %w", err)
 	}
-	cas, err := readCAs(n.CAFile)
+	cas, err := files.ReadCAs(n.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}
@@ -209,15 +207,9 @@ func (n Notify) collector() (notice.EventTarget, error) {
 		}
 		return notify.Splunk(address, token, secure)
 	}
-	var header http.Header
-	if n.SecretFile != "" {
-		text, err := files.ReadText(n.SecretFile, maxHeaders)
-		if err == nil {
-			header, err = parseHeaders(text)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("secret_file: %w", err)
-		}
+	header, err := readHeaders(n.SecretFile)
+	if err != nil {
+		return nil, fmt.Errorf("secret_file: %w", err)
 	}
 	return notify.HTTPJSON(address, header, secure)
 }
@@ -236,7 +228,7 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("secret_file: %w", err)
 	}
-	cas, err := readCAs(n.CAFile)
+	cas, err := files.ReadCAs(n.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}
@@ -266,20 +258,6 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 		all = append(all, t)
 	}
 	return all, nil
-}
-
-// readCAs returns nil, for those of the system, if the path is empty.
-func readCAs(path string) (*x509.CertPool, error) {
-	if path == "" {
-		return nil, nil //nolint:nilnil // crypto/tls uses the system's for nil
-	}
-	pem, err := files.ReadCertificates(path)
-	if err != nil {
-		return nil, err
-	}
-	cas := x509.NewCertPool()
-	cas.AppendCertsFromPEM(pem)
-	return cas, nil
 }
 
 // readLine reads a file, or returns "" for an empty path.

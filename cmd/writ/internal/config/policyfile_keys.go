@@ -48,10 +48,7 @@ func ParseKey(k gate.Key) (signedop.Key, bool) {
 // WhyKeyDoesNotCount returns why a key isn't valid at a time.
 func WhyKeyDoesNotCount(now time.Time, k gate.Key) op.Obstacle {
 	at := func(s string) time.Time {
-		t, err := time.Parse(time.RFC3339, s)
-		if err != nil {
-			return time.Time{}
-		}
+		t, _ := time.Parse(time.RFC3339, s) // zero if it is invalid
 		return t
 	}
 	switch {

@@ -18,7 +18,7 @@ func (c *Config) PublicGatewayPort() int { return publicPort(c.Serve.ProxmoxList
 
 func publicPort(address string) int {
 	host, text, _ := net.SplitHostPort(address) // an empty address has no port
-	if host == "localhost" || net.ParseIP(host).IsLoopback() {
+	if onThisMachine(host) {
 		return 0
 	}
 	port, _ := strconv.Atoi(text)

@@ -75,20 +75,21 @@ func (c *Config) Collector() (tracing.Config, bool, error) {
 	if conf.CAPEM, err = files.ReadCertificates(t.CAFile); err != nil {
 		return conf, false, fmt.Errorf("tracing.ca_file: %w", err)
 	}
-	if t.HeadersFile != "" {
-		text, err := files.ReadText(t.HeadersFile, maxHeaders)
-		if err == nil {
-			conf.Headers, err = parseHeaders(text)
-		}
-		if err != nil {
-			return conf, false, fmt.Errorf("tracing.headers_file: %w", err)
-		}
+	if conf.Headers, err = readHeaders(t.HeadersFile); err != nil {
+		return conf, false, fmt.Errorf("tracing.headers_file: %w", err)
 	}
 	return conf, true, nil
 }
 
-// parseHeaders parses one header per line. Errors don't contain values.
-func parseHeaders(text []byte) (http.Header, error) {
+// readHeaders reads one header per line, or none if the path is empty. Errors don't contain values.
+func readHeaders(path string) (http.Header, error) {
+	if path == "" {
+		return nil, nil
+	}
+	text, err := files.ReadText(path, maxHeaders)
+	if err != nil {
+		return nil, err
+	}
 	all, n := http.Header{}, 0
 	for line := range bytes.Lines(text) {
 		n++

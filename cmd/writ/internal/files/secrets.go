@@ -76,6 +76,20 @@ func ReadPassphrases(path string) ([][]byte, error) {
 // maxCertificates is larger than a system's bundle of authorities.
 const maxCertificates = 1 << 20
 
+// ReadCAs reads certificate authorities. It returns nil, for those of the system, if the path is empty.
+func ReadCAs(path string) (*x509.CertPool, error) {
+	if path == "" {
+		return nil, nil //nolint:nilnil // crypto/tls uses the system's for nil
+	}
+	text, err := ReadCertificates(path)
+	if err != nil {
+		return nil, err
+	}
+	cas := x509.NewCertPool()
+	cas.AppendCertsFromPEM(text)
+	return cas, nil
+}
+
 // ReadCertificates reads the certificates of a file. An empty path has none.
 func ReadCertificates(path string) ([]byte, error) {
 	if path == "" {

@@ -200,10 +200,7 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 		}
 		m.Person, m.ordersAlone = first.name, first.ordersAlone()
 	}
-	if err := write(m.Config, []byte(fill.Replace(initConfig)), 0o600); err != nil {
-		return m, err
-	}
-	return m, nil
+	return m, write(m.Config, []byte(fill.Replace(initConfig)), 0o600)
 }
 
 // createLedger creates a ledger with its high-water mark in the folder state, and returns its id.
@@ -234,12 +231,7 @@ func readLedgerID(state string) (string, error) {
 
 // isShipped reports whether both files are as the package shipped them.
 func isShipped(m initResult) bool {
-	for path, shipped := range map[string]string{m.Config: config.Shipped, m.Policy: config.ShippedPolicy} {
-		if !files.Holds(path, shipped) {
-			return false
-		}
-	}
-	return true
+	return files.Holds(m.Config, config.Shipped) && files.Holds(m.Policy, config.ShippedPolicy)
 }
 
 func (m initResult) text(w io.Writer) {

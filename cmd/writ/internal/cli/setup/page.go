@@ -42,7 +42,7 @@ func (r *pageRoute) isTailscale() bool { return r != nil && r.source != nil && r
 
 const loopback = "127.0.0.1"
 
-// The ports that setup console.Tries first.
+// The ports that setup tries first.
 const pagePort, gatewayPort = 7420, 8006
 
 const routesText = `

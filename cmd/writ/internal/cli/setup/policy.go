@@ -36,9 +36,7 @@ func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (
 		if usual == "root" || usual == "" { // sudo hides the person's name
 			usual = cmp.Or(nameInKey(key), usual)
 		}
-		name, err = a.Answer(ctx, "person", "", "Your name, as it goes on record", usual, func(typed string) (string, error) {
-			return typed, signedop.CheckName(typed)
-		})
+		name, err = a.Answer(ctx, "person", "", "Your name, as it goes on record", usual, checkName)
 		if err != nil {
 			return "", err
 		}
