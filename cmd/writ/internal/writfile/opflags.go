@@ -233,7 +233,8 @@ func (f ExpectFlags) Expect(in op.Intent) (signedop.Expect, error) {
 	for _, m := range f.macs {
 		x.MACs = append(x.MACs, strings.ToUpper(m))
 	}
-	x.Volumes = slices.Sorted(slices.Values(f.volumes))
+	x.Volumes = slices.Clone(f.volumes)
+	slices.Sort(x.Volumes)
 	if f.noVolumes {
 		x.Volumes = []string{}
 	}
