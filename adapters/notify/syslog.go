@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -100,6 +101,9 @@ func (s *syslog) Send(ctx context.Context, events []notice.Event) error {
 		conn := s.conn // the function can run after hangUp
 		defer context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now()) })()
 		_, err = conn.Write(text)
+		if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) { // the write can notice that before the reader does
+			err = fmt.Errorf("%w: %w", errHungUp, err)
+		}
 	}
 	if err != nil {
 		s.hangUp()
