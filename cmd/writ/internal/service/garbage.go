@@ -23,7 +23,7 @@ const (
 )
 
 // LimitMemory tunes the garbage collector to the live heap until ctx ends: rarely enough for fast
-// responses, often enough to serve any ledger within 150 MiB. GOGC or GOMEMLIMIT in the environment
+// responses, often enough to serve any ledger in about 150 MiB. GOGC or GOMEMLIMIT in the environment
 // turn this off.
 func LimitMemory(ctx context.Context) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
