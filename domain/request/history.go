@@ -89,20 +89,15 @@ func (h History) Apply(e Event) (History, error) {
 }
 
 func (h History) begin(e *Made) (History, error) {
-	raw, err := signedop.Assemble(e.Document)
+	doc, err := ParseDocument(e.Document)
 	if err != nil {
 		return h, err
 	}
-	u, err := signedop.Parse(raw)
-	if err != nil {
-		return h, err
-	}
-	doc := u.UnverifiedDocument()
 	digest, planErr := e.Plan.Digest()
 	// A document for the recycle bin expects no plan.
 	expectsOtherPlan := doc.SetAside == "" && doc.Expect.Plan != digest.String()
 	switch {
-	case u.Digest() != e.DocumentSHA256:
+	case op.DigestOf(e.Document) != e.DocumentSHA256:
 		return h, errors.New("document_sha256 is not the digest of the document")
 	case doc.Nonce != e.Nonce:
 		return h, fmt.Errorf("the document is of nonce %s, the request of %s", doc.Nonce.Short(), e.Nonce.Short())
@@ -162,6 +157,19 @@ func (h History) Envelope(more ...signedop.GivenSignature) ([]byte, error) {
 		sigs = append(sigs, signedop.GivenSignature{KeyID: a.Key, Signature: a.Signature, Batch: a.Batch})
 	}
 	return signedop.Assemble(h.Made.Document, append(sigs, more...)...)
+}
+
+// ParseDocument parses a document that is on record without an envelope. After an error, it returns the zero document.
+func ParseDocument(payload []byte) (signedop.Document, error) {
+	raw, err := signedop.Assemble(payload)
+	if err != nil {
+		return signedop.Document{}, err
+	}
+	u, err := signedop.Parse(raw)
+	if err != nil {
+		return signedop.Document{}, err
+	}
+	return u.UnverifiedDocument(), nil
 }
 
 func isCorrupt(err error) bool {

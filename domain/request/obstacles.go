@@ -72,13 +72,9 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 }
 
 func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan) op.Obstacles {
-	raw, err := signedop.Assemble(document)
+	doc, err := ParseDocument(document)
 	if err != nil {
 		return nil // impossible: the history was checked
-	}
-	u, err := signedop.Parse(raw)
-	if err != nil {
-		return nil // as above
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
@@ -88,7 +84,6 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	case <-ctx.Done():
 		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: the service is busy with other looks at the host; try again")}
 	}
-	doc := u.UnverifiedDocument()
 	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
 		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: %v", err)}

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -103,17 +104,11 @@ func errEarlier(at time.Time) error {
 
 // forGate returns what the gate needs to know about the use.
 func (e *Used) forGate(order op.Nonce) (gate.StandingUse, error) {
-	raw, err := signedop.Assemble(e.Document)
-	if err != nil {
-		return gate.StandingUse{}, err
-	}
-	u, err := signedop.Parse(raw)
-	if err != nil {
-		return gate.StandingUse{}, err
-	}
-	doc := u.UnverifiedDocument()
+	doc, err := request.ParseDocument(e.Document)
 	switch {
-	case u.Digest() != e.DocumentSHA256:
+	case err != nil:
+		return gate.StandingUse{}, err
+	case op.DigestOf(e.Document) != e.DocumentSHA256:
 		return gate.StandingUse{}, errors.New("document_sha256 is not the digest of the document")
 	case doc.Nonce != e.Nonce || doc.StandingOrder != order:
 		return gate.StandingUse{}, errors.New("the document is of another op or standing order")

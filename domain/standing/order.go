@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -320,15 +321,11 @@ func (d *Desk) countedDocument(ctx context.Context, order op.Nonce, use int, n o
 		if err != nil || !ok || used.Nonce != n {
 			break
 		}
-		raw, err := signedop.Assemble(used.Document)
+		counted, err := request.ParseDocument(used.Document)
 		if err != nil {
 			break
 		}
-		u, err := signedop.Parse(raw)
-		if err != nil {
-			break
-		}
-		return u.UnverifiedDocument(), used.At, nil
+		return counted, used.At, nil
 	}
 	return doc, at, unavailable("the op's document is not where it was counted")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -313,14 +314,7 @@ func (a *auditor) checkAccepted(
 func (a *auditor) standingUsed(
 	e *eventstore.Recorded, order op.Nonce, s *standingOrder, ev *standing.Used, bad func(Kind, string, string),
 ) {
-	var doc signedop.Document
-	raw, err := signedop.Assemble(ev.Document)
-	if err == nil {
-		var u *signedop.Unverified
-		if u, err = signedop.Parse(raw); err == nil {
-			doc = u.UnverifiedDocument()
-		}
-	}
+	doc, err := request.ParseDocument(ev.Document)
 	switch {
 	case err != nil:
 		bad(BadEvent, "the document of an op", err.Error())

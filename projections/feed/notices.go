@@ -137,23 +137,11 @@ func (f Ledger) noticeOfRequest(
 	if err != nil {
 		return nil, err
 	}
-	d, ok := documentOfRequest(r)
-	if !ok {
-		return nil, nil //nolint:nilnil // audits report unreadable events
+	d, err := request.ParseDocument(r.Document)
+	if err != nil {
+		return nil, nil //nolint:nilnil,nilerr // audits report unreadable events
 	}
 	return of(r, d), nil
-}
-
-func documentOfRequest(r request.Request) (d signedop.Document, ok bool) {
-	raw, err := signedop.Assemble(r.Document)
-	if err != nil {
-		return d, false
-	}
-	u, err := signedop.Parse(raw)
-	if err != nil {
-		return d, false
-	}
-	return u.UnverifiedDocument(), true
 }
 
 // Reminders returns the reminders of open requests. After an error, it returns those that it has found.
@@ -161,7 +149,7 @@ func (f Ledger) Reminders(ctx context.Context, now time.Time) (all []notice.Noti
 	for q := (request.Query{State: request.StateOpen, Limit: request.MaxPage}); ; {
 		page, err := f.Requests.List(ctx, reader, q)
 		for _, r := range page.Requests {
-			if d, ok := documentOfRequest(r); ok {
+			if d, err := request.ParseDocument(r.Document); err == nil {
 				if n := notice.OfReminder(r, d, now); n != nil {
 					all = append(all, *n)
 				}

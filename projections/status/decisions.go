@@ -78,7 +78,7 @@ func approvalOf(ctx context.Context, view *projections.Changes, e eventstore.Rec
 	d := Decision{Kind: Approval, At: approved.At, By: []string{approved.Person}, Nonce: approved.Nonce}
 	d.Text = approved.Person + " approved a request"
 	payload, _, err := view.Get(ctx, asked+string(approved.Nonce))
-	if doc, ok := requestedDocument(payload); ok {
+	if doc, invalid := request.ParseDocument(payload); invalid == nil {
 		d.Text, d.Target = fmt.Sprintf("%s approved “%s”", approved.Person, notice.IntentText(doc)), doc.Target
 		d.Reason = doc.Reason
 	}

@@ -147,8 +147,8 @@ func (r *row) follow(rec projections.Event) {
 
 // readRequest keeps what an op was about that was withdrawn before it began. Its own stream doesn't say that.
 func (r *row) readRequest(document []byte) {
-	d, ok := requestedDocument(document)
-	if !ok {
+	d, err := request.ParseDocument(document) // unverified, but the service has written it
+	if err != nil {
 		return
 	}
 	r.Class = d.Class
@@ -158,18 +158,6 @@ func (r *row) readRequest(document []byte) {
 		r.SetAside = d.SetAside
 	}
 	r.describe(d)
-}
-
-func requestedDocument(payload []byte) (d signedop.Document, ok bool) {
-	envelope, err := signedop.Assemble(payload)
-	if err != nil {
-		return d, false
-	}
-	u, err := signedop.Parse(envelope)
-	if err != nil {
-		return d, false
-	}
-	return u.UnverifiedDocument(), true // the service has written it
 }
 
 // readDocument keeps what lists show of the signed document. A keyless op has none.

@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // A Desk accepts requests and signatures. *request.Desk implements it. Any error other than request.ErrNotFound, a
@@ -135,16 +134,13 @@ func requestItem(r *request.Request) OpRequest {
 		v.Class, v.Target, v.Name, v.Role, v.DocumentSHA256 = string(s.Class), ops.TargetOf(s.Target), s.Name, s.Role, ""
 	}
 	// The desk wrote the document, so it parses.
-	if raw, err := signedop.Assemble(r.Document); err == nil {
-		if u, err := signedop.Parse(raw); err == nil {
-			d := u.UnverifiedDocument()
-			v.Class = string(d.Class)
-			v.Target = ops.TargetOf(d.Target)
-			v.Name = d.Expect.Name
-			v.Reason = d.Reason
-			v.Role = d.Role
-			v.Title, v.NoUndo = d.Params.CallTitle(), request.HasNoUndo(d)
-		}
+	if d, err := request.ParseDocument(r.Document); err == nil {
+		v.Class = string(d.Class)
+		v.Target = ops.TargetOf(d.Target)
+		v.Name = d.Expect.Name
+		v.Reason = d.Reason
+		v.Role = d.Role
+		v.Title, v.NoUndo = d.Params.CallTitle(), request.HasNoUndo(d)
 	}
 	return v
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -95,7 +94,8 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 	if a == nil || e.By == "" || !p.has(e.At) {
 		return
 	}
-	if !p.concerns(documentOf(a.document).Intent()) {
+	doc, _ := request.ParseDocument(a.document) // the audit reports an invalid one
+	if !p.concerns(doc.Intent()) {
 		return
 	}
 	s := request.StatusOf(a.streams, nil, e.At)
@@ -109,7 +109,7 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 
 // note describes a request, and adds what became of it.
 func (a *asked) note(at time.Time, fate string) Note {
-	doc := documentOf(a.document)
+	doc, _ := request.ParseDocument(a.document) // the audit reports an invalid one
 	row := describe(doc.Intent())
 	row.Name = audit.SafeLine(doc.Expect.Name)
 	by := audit.SafeLine(a.by.name)
@@ -117,17 +117,4 @@ func (a *asked) note(at time.Time, fate string) Note {
 		by += " through " + a.via
 	}
 	return Note{At: at, Title: row.What(), Text: fmt.Sprintf("Request %s by %s: “%s”. %s", short(a.streams.Op.Nonce), by, text(doc.Reason), fate)}
-}
-
-// documentOf parses a request's document. It returns the zero one if that fails, which the audit reports.
-func documentOf(payload []byte) signedop.Document {
-	envelope, err := signedop.Assemble(payload)
-	if err != nil {
-		return signedop.Document{}
-	}
-	u, err := signedop.Parse(envelope)
-	if err != nil {
-		return signedop.Document{}
-	}
-	return u.UnverifiedDocument()
 }
