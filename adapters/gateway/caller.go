@@ -92,7 +92,7 @@ func (c *Callers) identify(ctx context.Context, r *http.Request, write bool) (Ca
 		c.rememberReader(who)
 	}
 	c.accept(ctx)
-	return Caller{Client: c.clients().Names().Of(who.AuthID), AuthID: who.AuthID}, nil
+	return Caller{Client: c.NameOf(who.AuthID), AuthID: who.AuthID}, nil
 }
 
 // May checks with the host that the sender of a request may make the call. If not, the error is a *Refusal
@@ -106,6 +106,10 @@ func (c *Callers) May(ctx context.Context, r *http.Request, asked call.Call, in 
 	if err != nil {
 		return err
 	}
+	return c.holdsAll(ctx, who, needs)
+}
+
+func (c *Callers) holdsAll(ctx context.Context, who credential, needs []need) error {
 	held := make(map[string]map[string]bool)
 	for _, n := range needs {
 		if n.onlyRoot {

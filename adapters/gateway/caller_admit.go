@@ -158,13 +158,7 @@ func (c *Callers) meets(ctx context.Context, r *http.Request, needs ...need) err
 	if err != nil {
 		return err
 	}
-	held := make(map[string]map[string]bool)
-	for _, n := range needs {
-		if err := c.holdsAny(ctx, who, n, held); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.holdsAll(ctx, who, needs)
 }
 
 // mayOnEach checks a call for many guests as the host does: it needs the privilege on /, or on each guest of its list.

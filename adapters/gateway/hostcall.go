@@ -42,7 +42,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		refuseCaller(w, c, err)
 		return
 	case c.Params.Has("digest") && digest != "" && c.Params.Get("digest") != digest:
-		ReplyError(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, checksumMismatch, nil)
 		return
 	case in.Target.Volume != "" && old == unprotected:
 		// There is nothing to change. Forwarded, the call could remove a protection that is being set right now.

@@ -33,11 +33,11 @@ func (g *Gateway) recordingRefusals(w http.ResponseWriter, r *http.Request, c ca
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
 		return w
 	}
-	return onRefusal(w, func(status int, why string) {
+	return &refusalWriter{w, func(status int, why string) {
 		if status < http.StatusInternalServerError {
 			g.recordRefusal(r, c, status, why)
 		}
-	})
+	}}
 }
 
 func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why string) {
@@ -149,11 +149,6 @@ func (g *Gateway) existingUser(ctx context.Context, claimed string) string {
 	return similar
 }
 
-// onRefusal returns a writer for which ReplyError and noteRefusal call refused, before the client gets the response.
-func onRefusal(w http.ResponseWriter, refused func(status int, text string)) http.ResponseWriter {
-	return &refusalWriter{w, refused}
-}
-
 // noteRefusal reports a refusal without responding, such as that of a part of a call.
 func noteRefusal(w http.ResponseWriter, status int, text string) {
 	if o, ok := w.(*refusalWriter); ok {
@@ -164,7 +159,7 @@ func noteRefusal(w http.ResponseWriter, status int, text string) {
 type refusalWriter struct {
 	http.ResponseWriter
 
-	refused func(status int, text string)
+	refused func(status int, text string) // ReplyError and noteRefusal call it before the client gets the response
 }
 
 // Unwrap lets http.ResponseController flush and hijack the connection.

@@ -49,7 +49,7 @@ func NewRelay(c RelayConfig) *Relay {
 	p.proxy = &httputil.ReverseProxy{
 		Rewrite: p.rewrite, Transport: c.Transport, ModifyResponse: p.answered, ErrorHandler: p.failed, BufferPool: new(buffers),
 		// failed logs errors, without URLs that contain tickets.
-		ErrorLog: log.New(discard{}, "", 0),
+		ErrorLog: log.New(io.Discard, "", 0),
 	}
 	return p
 }
@@ -224,10 +224,6 @@ func opensPage(r *http.Request) bool {
 	wantsPage := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
 	return wantsPage && !strings.HasPrefix(r.URL.Path, "/api2/")
 }
-
-type discard struct{}
-
-func (discard) Write(p []byte) (int, error) { return len(p), nil }
 
 type buffers struct{ pool sync.Pool }
 

@@ -81,7 +81,7 @@ func guestsInList(body []byte, kind op.GuestType) []client.Guest {
 	var list struct {
 		Data rows `json:"data"`
 	}
-	if json.Unmarshal(body, &list, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) != nil {
+	if json.Unmarshal(body, &list, lenient) != nil {
 		return nil
 	}
 	return list.Data.guests(make([]client.Guest, 0, len(list.Data)), kind)

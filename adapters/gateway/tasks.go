@@ -52,26 +52,20 @@ func statusOf(c call.Call) (upid string, ok bool) {
 func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, asked taskCall) {
 	t := orders.Task{Phase: orders.Running}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
-	var no *Refusal
-	if errors.As(err, &no) {
+	var known orders.Task
+	if err == nil {
+		known, err = g.findTask(r, who, asked.upid)
+	}
+	switch {
+	case errors.Is(err, orders.ErrNoTask):
+		ReplyError(w, c.Format, http.StatusBadRequest, "Parameter verification failed.",
+			map[string]string{"upid": "writ has no such task"})
+		return
+	case errors.As(err, new(*Refusal)):
 		refuseCaller(w, c, err)
 		return
-	}
-	if err == nil {
-		var known orders.Task
-		known, err = g.findTask(r, who, asked.upid)
-		if errors.Is(err, orders.ErrNoTask) {
-			ReplyError(w, c.Format, http.StatusBadRequest, "Parameter verification failed.",
-				map[string]string{"upid": "writ has no such task"})
-			return
-		}
-		if errors.As(err, &no) {
-			refuseCaller(w, c, err)
-			return
-		}
-		if err == nil {
-			t = g.visibleTask(r, known)
-		}
+	case err == nil:
+		t = g.visibleTask(r, known)
 	}
 	var log []string
 	if err == nil && asked.part == "log" {

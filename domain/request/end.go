@@ -154,40 +154,35 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 		if end := d.endFor(h, epoch, &o); end != nil {
 			return o, end, nil
 		}
-		if d.predatesRestore(h) {
-			const why = "writ was restored from a backup, which voids all earlier requests; make a new one"
-			if err := d.void(ctx, n, byRestore, why); err != nil {
-				return o, nil, err
-			}
-			continue
-		}
-		why, unrecorded := d.whyShutdownFailed(ctx, h)
-		// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
-		if why.Exists() && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why.String()) == nil) {
-			if err := d.void(ctx, n, bin.ByStop, why.String()); err != nil {
-				return o, nil, err
-			}
-			continue
-		}
-		if no, err := d.whyObsolete(ctx, h); no != nil || err != nil {
-			if err == nil {
-				err = d.void(ctx, n, no.by, no.why)
-			}
-			if err != nil {
-				return o, nil, err
-			}
-			continue
-		}
-		by := d.opThatEndedRun(ctx, h)
-		if by == "" {
-			return o, nil, nil
+		no, err := d.whyRuledOut(ctx, h)
+		if no == nil || err != nil {
+			return o, nil, err
 		}
 		// Afterwards the op is on record: void, or begun meanwhile.
-		if err := d.void(ctx, n, byRun, fmt.Sprintf("%s has ended the run of the guest that this was requested for; "+
-			"to stop the guest once it runs again, make a new request", by)); err != nil {
+		if err := d.void(ctx, n, no.by, no.why); err != nil {
 			return o, nil, err
 		}
 	}
+}
+
+// whyRuledOut returns why a request can never run; nil if it can. It voids a shutdown that was never recorded.
+func (d *Desk) whyRuledOut(ctx context.Context, h History) (*obsolete, error) {
+	if d.predatesRestore(h) {
+		return &obsolete{byRestore, "writ was restored from a backup, which voids all earlier requests; make a new one"}, nil
+	}
+	why, unrecorded := d.whyShutdownFailed(ctx, h)
+	// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
+	if why.Exists() && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why.String()) == nil) {
+		return &obsolete{bin.ByStop, why.String()}, nil
+	}
+	if no, err := d.whyObsolete(ctx, h); no != nil || err != nil {
+		return no, err
+	}
+	if by := d.opThatEndedRun(ctx, h); by != "" {
+		return &obsolete{byRun, by + " has ended the run of the guest that this was requested for; " +
+			"to stop the guest once it runs again, make a new request"}, nil
+	}
+	return nil, nil //nolint:nilnil // it can
 }
 
 // predatesRestore reports whether a request was made before an old copy of the ledger was accepted. The gate refuses its audience.

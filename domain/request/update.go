@@ -19,7 +19,6 @@ func (d *Desk) journal(n op.Nonce) journal.Updater[History] {
 func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Event, error)) (History, error) {
 	var refused error
 	h, err := d.journal(n).Update(ctx, func(h History) (journal.Event, error) {
-		refused = nil
 		if h.State == "" {
 			refused = ErrNotFound
 			return nil, refused
@@ -47,10 +46,7 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 
 // header returns that of the next event in a request's stream.
 func (d *Desk) header(h History, n op.Nonce, epoch uint64) Header {
-	at := d.cfg.Clock.Now().UTC()
-	if newest := h.newest(); at.Before(newest) {
-		at = newest // the clock was set back
-	}
+	at := latest(d.cfg.Clock.Now().UTC(), h.newest()) // the clock may have been set back
 	return Header{Nonce: n, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: at}
 }
 

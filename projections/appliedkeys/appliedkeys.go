@@ -188,10 +188,11 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	} else if e.Type != request.TypeMade {
 		return nil
 	}
-	r, err := readRow(ctx, view, rows+key)
+	r, err := projections.Row[row](ctx, view, rows+key)
 	if err != nil || r.Corrupt != "" {
 		return err
 	}
+	r.State = cmp.Or(r.State, op.Absent)
 	for _, old := range r.endKeys() { // an event after the end shows that the stream is corrupt
 		view.Delete(old)
 	}
@@ -207,10 +208,4 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		}
 	}
 	return nil
-}
-
-func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {
-	r, err := projections.Row[row](ctx, view, key)
-	r.State = cmp.Or(r.State, op.Absent)
-	return r, err
 }

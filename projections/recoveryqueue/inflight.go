@@ -40,7 +40,7 @@ func InFlight(store eventstore.Reader, view *projections.Runner) func(context.Co
 		for _, it := range items {
 			add(it.Nonce)
 		}
-		for e, err := range store.ReadAll(ctx, from, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
+		for e, err := range store.ReadAll(ctx, from, projections.OpStreams()) {
 			if err != nil {
 				return nil, err
 			}

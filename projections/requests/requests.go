@@ -174,11 +174,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	before := r.keys()
 	r.Corrupt = r.follow(e.Recorded, n) != nil
-	data, err := op.Marshal(r)
-	if err != nil {
-		return err
-	}
-	view.Set(rows+string(n), data)
+	view.SetValue(rows+string(n), r)
 	after := r.keys()
 	for _, key := range before {
 		if !slices.Contains(after, key) {

@@ -20,8 +20,7 @@ func indexLeftovers(view *projections.Changes, r *row, e projections.Event) {
 	decoded, _ := e.DecodeOp() // the row reports damage
 	if succeeded, ok := decoded.(*op.Succeeded); ok {
 		for _, d := range leftover.Of(succeeded, r.Node) {
-			data, _ := op.Marshal(d) // its members were just decoded
-			view.Set(leftoverKey(d), data)
+			view.SetValue(leftoverKey(d), d)
 		}
 	}
 }

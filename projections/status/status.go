@@ -216,12 +216,10 @@ func follow(view *projections.Changes, n op.Nonce, e eventstore.Recorded) {
 	switch e.Type {
 	case request.TypeMade:
 		// The view of requests and the audit report what can't be read.
-		if event, err := request.Decode(e.Type, e.Data); err == nil {
-			if made, ok := event.(*request.Made); ok {
-				view.Set(asked+string(n), made.Document)
-				if made.ByAgent {
-					view.Set(unapproved+string(n), []byte{1})
-				}
+		if made, err := op.DecodeAs(e.Type, e.Data, new(request.Made)); err == nil {
+			view.Set(asked+string(n), made.Document)
+			if made.ByAgent {
+				view.Set(unapproved+string(n), []byte{1})
 			}
 		}
 	case request.TypeApproved:

@@ -163,7 +163,7 @@ type keepInput struct {
 }
 
 func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, error) {
-	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
+	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		r, err := a.desk.Keep(ctx, keeper(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
 		if errors.Is(err, request.ErrNotFound) {
 			err = route.NewProblem(
@@ -173,8 +173,4 @@ func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, err
 		}
 		return r, err
 	})
-	if p != nil {
-		return nil, p
-	}
-	return &requestOutput{Body: r}, nil
 }

@@ -240,14 +240,15 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 			return nil, p
 		}
 	}
-	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
+	made, err := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		by := requester(ctx)
 		by.Name = route.CallerFrom(ctx).RequesterName()
 		return a.desk.Make(ctx, by, asked)
 	})
-	if p != nil {
-		return nil, p
+	if err != nil {
+		return nil, err
 	}
+	r := made.Body
 	if r.State == string(request.StateOpen) {
 		r.Obstacles = r.Plan.Obstacles // just read
 	}
@@ -269,13 +270,9 @@ func (a *api) signRequest(ctx context.Context, in *signatureInput) (*requestOutp
 			return nil, route.InvalidField("body.batch", errors.New("not standard base64 with padding"))
 		}
 	}
-	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
+	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		return a.desk.Approve(ctx, requester(ctx), n, request.Signature{Key: in.Body.Key, Signature: sig, Batch: batch})
 	})
-	if p != nil {
-		return nil, p
-	}
-	return &requestOutput{Body: r}, nil
 }
 
 func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestOutput, error) {
@@ -283,31 +280,27 @@ func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestO
 	if p != nil {
 		return nil, p
 	}
-	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
+	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		return a.desk.Withdraw(ctx, keeper(ctx), n, in.Body.Reason)
 	})
-	if p != nil {
-		return nil, p
-	}
-	return &requestOutput{Body: r}, nil
 }
 
 // changeRequest runs a change to a request, unless the service is stopping.
-func (a *api) changeRequest(ctx context.Context, change func(context.Context) (request.Request, error)) (OpRequest, *route.Problem) {
+func (a *api) changeRequest(ctx context.Context, change func(context.Context) (request.Request, error)) (*requestOutput, error) {
 	if a.Stopping.Err() != nil {
-		return OpRequest{}, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; nothing was done")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; nothing was done")
 	}
 	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, err := change(bounded)
 	if err != nil {
-		return OpRequest{}, a.requestProblem(ctx, err)
+		return nil, a.requestProblem(ctx, err)
 	}
 	shown := a.showRequest(ctx, &r)
 	if guest := shown.Target.Guest; guest != nil && shown.OrderStatus().GuestKept() {
 		shown.StoppedRotations = a.stoppedRotations(ctx, guest.VMID)
 	}
-	return shown, nil
+	return &requestOutput{Body: shown}, nil
 }
 
 func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsListOutput, error) {

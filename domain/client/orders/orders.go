@@ -229,12 +229,11 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	if err != nil {
 		return Task{}, err
 	}
-	if t.Phase == Waiting {
-		if t := t.clientView(); t.recycled && by.Page && call.obstacle != nil {
+	if shown := t.clientView(); t.Phase == Waiting && shown.recycled {
+		if by.Page && call.obstacle != nil {
 			return Task{}, call.obstacle // the page shows nothing for a task that it already lists
-		} else if t.recycled {
-			return t, nil
 		}
+		return shown, nil
 	}
 	switch {
 	case call.refusal.Exists():

@@ -49,9 +49,7 @@ func (d *Desk) schedule(pending pendingCall) {
 	pending.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(pending.since)/4)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if polledAt := d.pending[pending.order.Nonce].polledAt; polledAt.After(pending.polledAt) {
-		pending.polledAt = polledAt
-	}
+	pending.polledAt = later(pending.polledAt, d.pending[pending.order.Nonce].polledAt)
 	d.pending[pending.order.Nonce] = pending
 }
 
