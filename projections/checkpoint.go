@@ -161,11 +161,10 @@ func (r *Runner) checkLast(ctx context.Context, c checkpoint) error {
 		return nil
 	}
 	for e, err := range r.store.ReadStream(ctx, c.Last.stream(), c.Last.Revision) {
-		var corrupt *eventstore.CorruptError
 		switch {
 		case errors.Is(err, eventstore.ErrStreamNotFound):
 			return r.rolledBack(c)
-		case errors.As(err, &corrupt):
+		case errors.As(err, new(*eventstore.CorruptError)):
 			// A damaged op isn't a sign of a rollback, and must not stop others.
 			r.log.WarnContext(ctx, "the event at the checkpoint can't be read", "err", err)
 			return nil

@@ -1,6 +1,7 @@
 package projections
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,8 +64,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
-		var refused *RefusedError
-		if ctx.Err() != nil || errors.As(err, &refused) || errors.Is(err, eventstore.ErrClosed) {
+		if ctx.Err() != nil || errors.As(err, new(*RefusedError)) || errors.Is(err, eventstore.ErrClosed) {
 			r.progress.end(err)
 			return err
 		}
@@ -339,9 +339,7 @@ func (t Track) Follow(rec Event) (Track, op.Event) {
 	if t.Corrupt != "" {
 		return t, nil
 	}
-	if t.State == 0 {
-		t.State = op.Absent
-	}
+	t.State = cmp.Or(t.State, op.Absent)
 	e, to, err := t.next(rec)
 	if err != nil {
 		t.Corrupt = strings.ToValidUTF8(fmt.Sprintf("revision %d: %v", rec.Revision, err), "?")

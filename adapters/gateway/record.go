@@ -32,8 +32,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	}
 	// The host refuses unauthenticated callers anyway. Only a few of them are recorded, as refusals.
 	who, err := g.cfg.Callers.Recognize(r.Context(), r)
-	var no *Refusal
-	if errors.As(err, &no) {
+	if errors.As(err, new(*Refusal)) {
 		refuseCaller(w, c, err)
 		return
 	} else if err != nil {

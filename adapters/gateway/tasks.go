@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -157,11 +158,10 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	if errors.Is(err, orders.ErrNoTask) {
 		err = g.stopOrders(r, who, g.cfg.Callers.NameOf(asked.upid.AuthID), asked.upid)
 	}
-	var no *orders.RefusedError
 	switch {
 	case errors.As(err, new(*Refusal)):
 		refuseCaller(w, c, err)
-	case errors.As(err, &no), errors.Is(err, orders.ErrNoTask):
+	case errors.As(err, new(*orders.RefusedError)), errors.Is(err, orders.ErrNoTask):
 		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), map[string]string{"upid": err.Error()})
 	case err != nil:
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
@@ -263,9 +263,8 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		return nil, nil
 	}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
-	var no *Refusal
 	switch {
-	case errors.As(err, &no):
+	case errors.As(err, new(*Refusal)):
 		return nil, nil // the host will refuse the call
 	case err != nil:
 		return nil, err
@@ -277,10 +276,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	}
 	node, source := "", "all"
 	if c.Path != "/cluster/tasks" {
-		node, source = strings.Split(c.Path, "/")[2], c.Params.Get("source")
-		if source == "" {
-			source = "archive"
-		}
+		node, source = strings.Split(c.Path, "/")[2], cmp.Or(c.Params.Get("source"), "archive")
 	}
 	var rows []taskRow
 	for _, t := range append(tasks, g.colleaguesTasks(r, c, who, node, tasks)...) {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -140,15 +141,9 @@ func New(cfg Config) (*API, error) {
 	if !hasState || cfg.Log == nil || cfg.Now == nil {
 		return nil, errors.New("httpapi: engine, ledger, store name, queue, its lag, log and clock are required")
 	}
-	if cfg.MaxConcurrent == 0 {
-		cfg.MaxConcurrent = 512
-	}
-	if cfg.Record.MaxSubscribers == 0 {
-		cfg.Record.MaxSubscribers = 64
-	}
-	if cfg.MaxConnections == 0 {
-		cfg.MaxConnections = 960 + cfg.Record.MaxSubscribers
-	}
+	cfg.MaxConcurrent = cmp.Or(cfg.MaxConcurrent, 512)
+	cfg.Record.MaxSubscribers = cmp.Or(cfg.Record.MaxSubscribers, 64)
+	cfg.MaxConnections = cmp.Or(cfg.MaxConnections, 960+cfg.Record.MaxSubscribers)
 	if cfg.Observer == nil {
 		cfg.Observer = noObserver{}
 	}

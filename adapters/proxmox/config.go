@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -136,15 +137,9 @@ func (c *Config) check() error {
 
 // checkService checks the fields for attempts' own tokens.
 func (c *Config) checkService() error {
-	if c.RolePrefix == "" {
-		c.RolePrefix = DefaultRolePrefix
-	}
-	if c.AttemptRole == "" {
-		c.AttemptRole = c.RolePrefix + "Attempt"
-	}
-	if c.AttemptLease == 0 {
-		c.AttemptLease = DefaultAttemptLease
-	}
+	c.RolePrefix = cmp.Or(c.RolePrefix, DefaultRolePrefix)
+	c.AttemptRole = cmp.Or(c.AttemptRole, c.RolePrefix+"Attempt")
+	c.AttemptLease = cmp.Or(c.AttemptLease, DefaultAttemptLease)
 	switch {
 	case !roleForm.MatchString(c.RolePrefix) || strings.HasPrefix(strings.ToUpper(c.RolePrefix), "PVE"):
 		return api.FieldError("RolePrefix",
@@ -168,9 +163,7 @@ func (c *Config) checkService() error {
 }
 
 func checkTimeout(field string, d *time.Duration, def time.Duration) error {
-	if *d == 0 {
-		*d = def
-	}
+	*d = cmp.Or(*d, def)
 	if *d <= minTimeout {
 		return api.FieldError(field, "%s is too short: the host itself may take %s to answer, give more", *d, minTimeout)
 	}

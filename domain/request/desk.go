@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,15 +150,9 @@ func NewDesk(cfg Config) (*Desk, error) {
 		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",
 			cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
 	}
-	if cfg.PerCaller == 0 {
-		cfg.PerCaller = 100
-	}
-	if cfg.InAll == 0 {
-		cfg.InAll = 10_000
-	}
-	if cfg.WaitingPerCaller == 0 {
-		cfg.WaitingPerCaller = 1000
-	}
+	cfg.PerCaller = cmp.Or(cfg.PerCaller, 100)
+	cfg.InAll = cmp.Or(cfg.InAll, 10_000)
+	cfg.WaitingPerCaller = cmp.Or(cfg.WaitingPerCaller, 1000)
 	d := &Desk{
 		cfg:           cfg,
 		hostSlots:     make(chan struct{}, maxHostReads),

@@ -173,6 +173,5 @@ func ParseDocument(payload []byte) (signedop.Document, error) {
 }
 
 func isCorrupt(err error) bool {
-	var corrupt *op.CorruptStreamError
-	return errors.As(err, &corrupt)
+	return errors.As(err, new(*op.CorruptStreamError))
 }

@@ -121,9 +121,8 @@ func (d *Desk) record(ctx context.Context, made *Made) (History, error) {
 		}
 		return made, nil
 	})
-	var unclear *journal.UnclearError
 	switch {
-	case errors.As(err, &unclear): // it still counts for the quota
+	case errors.As(err, new(*journal.UnclearError)): // it still counts for the quota
 		return h, unavailable("it is unclear whether the request was made: %v; look at the list before you ask again", err)
 	case err != nil:
 		d.releaseQuota(n)

@@ -14,6 +14,7 @@
 package request
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -84,10 +85,7 @@ func (c Caller) checkWithdraw(h History) error {
 
 // Requester returns the owner, or else the caller's name.
 func (c Caller) Requester() string {
-	if c.Owner != "" {
-		return c.Owner
-	}
-	return c.Name
+	return cmp.Or(c.Owner, c.Name)
 }
 
 // A Spec describes a new request. The service reads the rest from the host.

@@ -30,9 +30,8 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 		}
 		return e, nil
 	})
-	var unclear *journal.UnclearError
 	switch {
-	case errors.As(err, &unclear):
+	case errors.As(err, new(*journal.UnclearError)):
 		d.markDirty(n)
 		return h, unavailable("the ledger did not confirm the change: %v", err).AdviseRetry()
 	case refused != nil:

@@ -77,11 +77,10 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 // notRecorded explains why an update of the ledger failed. What is the command that failed.
 func notRecorded(what string, err error) error {
 	var refused *RefusedError
-	var unclear *journal.UnclearError
 	switch {
 	case errors.As(err, &refused):
 		return refused
-	case errors.As(err, &unclear):
+	case errors.As(err, new(*journal.UnclearError)):
 		return unavailable("%s: the ledger did not confirm it (%v)", what, err).AdviseRetry()
 	}
 	return unavailable("can't %s: %v", what, err).AdviseRetry()

@@ -226,12 +226,10 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 		return d.usedEvent(w, doc, h, r)
 	})
 	var no notCovered
-	var notReady *NotReadyError
-	var unclear *journal.UnclearError
 	switch {
-	case errors.As(err, &unclear):
+	case errors.As(err, new(*journal.UnclearError)):
 		return nil, 0, unavailable("it is unclear whether the op was counted under its standing order: %v", err).AdviseRetry()
-	case errors.As(err, &no), errors.As(err, &notReady):
+	case errors.As(err, &no), errors.As(err, new(*NotReadyError)):
 		return nil, 0, err
 	case err != nil:
 		return nil, 0, unavailable("the op can't be counted under its standing order: %v; nothing was done", err)

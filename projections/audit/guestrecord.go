@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,9 +78,7 @@ func (r *GuestRecord) wants(vmid int) bool { return vmid != 0 && (r.only == 0 ||
 
 // Add adds a fact. The facts of one VMID must come in the ledger's order.
 func (r *GuestRecord) Add(f GuestFact) {
-	if f.VMID == 0 {
-		f.VMID = r.vmids[f.Order]
-	}
+	f.VMID = cmp.Or(f.VMID, r.vmids[f.Order])
 	if f.IsAboutAll() {
 		r.restores = append(r.restores, f.At)
 	} else if r.wants(f.VMID) {

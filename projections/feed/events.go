@@ -133,8 +133,7 @@ func (f Ledger) EventOf(ctx context.Context, rec eventstore.Recorded) (*notice.E
 // describeRequest adds what the request with a nonce asks for, if there is one.
 func (f Ledger) describeRequest(ctx context.Context, e *notice.Event, n op.Nonce) error {
 	r, err := f.Requests.Get(ctx, reader, n)
-	var damaged *op.CorruptStreamError
-	if err != nil && !errors.Is(err, request.ErrNotFound) && !errors.As(err, &damaged) {
+	if err != nil && !errors.Is(err, request.ErrNotFound) && !errors.As(err, new(*op.CorruptStreamError)) {
 		return err
 	}
 	if raw, err := signedop.Assemble(r.Document); err == nil {

@@ -3,6 +3,7 @@ package call
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 )
@@ -70,9 +71,7 @@ func readParams(r *http.Request, query string, body []byte) (Params, error) {
 	if err != nil {
 		return nil, fmt.Errorf("query: %w", err)
 	}
-	for name, values := range inQuery {
-		params[name] = values
-	}
+	maps.Copy(params, inQuery)
 	delete(params, "_dc") // browsers add it to avoid caches; the host ignores it
 	return params, nil
 }

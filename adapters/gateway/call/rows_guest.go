@@ -260,10 +260,7 @@ func movesDisk(m matched) Verdict {
 	if !m.on("delete") {
 		return Verdict{Kind: Passes}
 	}
-	disk := m.Params.Get("disk")
-	if disk == "" {
-		disk = m.Params.Get("volume") // a container's
-	}
+	disk := cmp.Or(m.Params.Get("disk"), m.Params.Get("volume")) // a container has a volume
 	return m.passesIf(orders.Condition{
 		Fact: orders.SoleUser, Disk: disk,
 		Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays",

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -126,10 +127,7 @@ func stopsByHA(m matched) Verdict {
 		return Verdict{Kind: Passes}
 	}
 	v := refuse("state=%s stops the guest: take it out of HA first, and then stop it", clip(state))
-	sid := m.named["sid"]
-	if sid == "" {
-		sid = m.Params.Get("sid")
-	}
+	sid := cmp.Or(m.named["sid"], m.Params.Get("sid"))
 	kind, number, typed := strings.Cut(sid, ":")
 	if !typed {
 		number = sid

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,9 +47,7 @@ func readMessages(r io.Reader, take func(message) error) error {
 	if errors.Is(err, bufio.ErrTooLong) {
 		return fmt.Errorf("read the stream: an event has more than %d bytes, so writ didn't send it", maxMessageBytes)
 	}
-	if err == nil {
-		err = io.ErrUnexpectedEOF
-	}
+	err = cmp.Or(err, io.ErrUnexpectedEOF)
 	return connectionError{fmt.Errorf("the connection was lost: %w", err)}
 }
 

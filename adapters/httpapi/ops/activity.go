@@ -180,8 +180,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		var err error
 		parts[i], err = list(ctx, q, from[i])
 		q.PageEnds = parts[0].rest // see merge
-		var foreign *status.ForeignCursorError
-		if errors.Is(err, errActivityCursor) || errors.As(err, &foreign) {
+		if errors.Is(err, errActivityCursor) || errors.As(err, new(*status.ForeignCursorError)) {
 			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
 		}
 		if err != nil {

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"net/http"
 	"time"
 
@@ -62,9 +63,7 @@ func Refusal(a job.Answer) *route.Problem {
 	p.OpID = a.OpID
 	p.Attempt = a.Attempt
 	p.State = stateName(a.State)
-	if p.Detail == "" {
-		p.Detail = "the engine returned no outcome; read the op's state"
-	}
+	p.Detail = cmp.Or(p.Detail, "the engine returned no outcome; read the op's state")
 	if a.Nonce != "" {
 		p.NonceShort = a.Nonce.Short()
 	}

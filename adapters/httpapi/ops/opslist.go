@@ -146,9 +146,8 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 		}
 	}
 	page, err := a.Status.List(ctx, q)
-	var foreign *status.ForeignCursorError
 	switch {
-	case errors.As(err, &foreign):
+	case errors.As(err, new(*status.ForeignCursorError)):
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
 	case err != nil:
 		return nil, a.Fault(ctx, "list ops", err)

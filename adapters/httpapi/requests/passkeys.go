@@ -1,6 +1,7 @@
 package requests
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -179,10 +180,7 @@ var credentialForm = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 func (a *passkeyAPI) add(ctx context.Context, in *newInput) (*output, error) {
 	caller := route.CallerFrom(ctx)
-	person := caller.Owner
-	if person == "" {
-		person = caller.Name
-	}
+	person := cmp.Or(caller.Owner, caller.Name)
 	if caller.By == route.ByNoCredential {
 		person = in.Body.Person
 	}

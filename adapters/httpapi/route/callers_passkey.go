@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -119,10 +120,7 @@ func (a *Authenticator) checkNoKeyLost(ctx context.Context, t *Token, since time
 	if a.cfg.Passkeys == nil {
 		return nil
 	}
-	person := t.Owner
-	if person == "" {
-		person = t.Name
-	}
+	person := cmp.Or(t.Owner, t.Name)
 	keys, err := a.cfg.Passkeys.Keys(ctx)
 	if err == nil && keys.LostBetween(person, since, a.now()) {
 		return signin.ErrNotSignedIn

@@ -176,10 +176,9 @@ func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, 
 		return nil, tooLarge
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBodyBytes))
-	var large *http.MaxBytesError
 	var timeout net.Error
 	switch {
-	case errors.As(err, &large):
+	case errors.As(err, new(*http.MaxBytesError)):
 		return nil, tooLarge
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return nil, NewProblem(http.StatusRequestTimeout, TooSlow, "timed out while reading the body")

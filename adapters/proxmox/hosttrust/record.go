@@ -1,6 +1,7 @@
 package hosttrust
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -143,10 +144,7 @@ func publicName(n Node, chain []*x509.Certificate) string {
 			return strings.ToLower(name)
 		}
 	}
-	if n.PublicName != "" {
-		return n.PublicName
-	}
-	return NameIn(n.Address)
+	return cmp.Or(n.PublicName, NameIn(n.Address))
 }
 
 // NameIn returns the full DNS name in an address, or "". An administrator has chosen that name for the node.

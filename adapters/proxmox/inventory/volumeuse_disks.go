@@ -71,9 +71,7 @@ func (l *diskSearch) keyOf(volid string) diskListKey { return diskListKeyOf(l.no
 func diskListKeyOf(node string, guest op.Guest, volid string) diskListKey {
 	storage, name, _ := strings.Cut(volid, ":")
 	p := diskListKey{node, storage, op.ParseVolumeName(name).DiskOwner}
-	if p.owner == 0 {
-		p.owner = guest.VMID // third-party names don't show the owner
-	}
+	p.owner = cmp.Or(p.owner, guest.VMID) // third-party names don't show the owner
 	return p
 }
 

@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,11 +16,7 @@ func (st *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int
 	if _, err := st.size(ctx, "", ""); err != nil {
 		return nil
 	}
-	at := make([]nodeStorage, 0, len(st.sizes))
-	for s := range st.sizes {
-		at = append(at, s)
-	}
-	slices.SortFunc(at, func(a, b nodeStorage) int {
+	at := slices.SortedFunc(maps.Keys(st.sizes), func(a, b nodeStorage) int {
 		return cmp.Or(strings.Compare(a.storage, b.storage), strings.Compare(a.node, b.node))
 	})
 	var found []string

@@ -1,6 +1,7 @@
 package proxmoxtest
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -153,9 +154,7 @@ func (o *Order) Wipes() int {
 func (r *ClassRig) Volume(v pvesim.Volume) {
 	r.T.Helper()
 	v.Node = "pve1"
-	if v.Size == 0 {
-		v.Size = 1 << 20
-	}
+	v.Size = cmp.Or(v.Size, 1<<20)
 	if err := r.Sim.AddVolume(v); err != nil {
 		r.T.Fatal(err)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"time"
@@ -125,9 +126,7 @@ func madeUp(f *Fault) Response {
 		200: "OK", 401: refusedAuth, 502: "Bad Gateway", 503: "Service Unavailable", 504: "Gateway Timeout",
 		595: "No route to host", 596: "Connection timed out", 597: "Connection reset by peer", 599: "Too many redirections",
 	}
-	if r.Reason == "" {
-		r.Reason = reasons[f.Status]
-	}
+	r.Reason = cmp.Or(r.Reason, reasons[f.Status])
 	switch {
 	case f.Body != "":
 		r.ContentType = "application/json;charset=UTF-8"

@@ -51,13 +51,8 @@ func LeadingInt(s string) int64 {
 
 // IsInteger reports whether a text is an integer.
 func IsInteger(s string) bool {
-	s = strings.TrimPrefix(s, "-")
-	for _, r := range s {
-		if r < '0' || r > '9' {
-			return false
-		}
-	}
-	return s != ""
+	digits := strings.TrimPrefix(s, "-")
+	return digits != "" && strings.Trim(digits, "0123456789") == ""
 }
 
 // FormatSize formats a size with the largest unit that divides it.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -85,10 +86,7 @@ func (s *Tasks) Fork(c *Call, typ, id string, stages ...Stage) {
 	// The worker already runs if the caller doesn't get the UPID.
 	t.RunStages()
 	if lock != nil {
-		text := lock.Fault.Text
-		if text == "" {
-			text = "can't lock file '/var/log/pve/tasks/.active.lock' - got timeout"
-		}
+		text := cmp.Or(lock.Fault.Text, "can't lock file '/var/log/pve/tasks/.active.lock' - got timeout")
 		c.Fail(text)
 		return
 	}
@@ -426,9 +424,7 @@ func LockFailure(path string) func(why string) string {
 // Record records an effect on something other than a guest.
 func (s *Tasks) Record(t *Task, e Effect) {
 	if t != nil {
-		if e.Node == "" {
-			e.Node = t.Node.Name
-		}
+		e.Node = cmp.Or(e.Node, t.Node.Name)
 		e.UPID = t.UPID
 		e.Auth = t.User
 		e.Tag = t.Tag

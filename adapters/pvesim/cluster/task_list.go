@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -90,10 +91,7 @@ func mayList(auth string, r row) bool {
 }
 
 func listTasks(c *call) {
-	source := c.Params["source"]
-	if source == "" {
-		source = "archive"
-	}
+	source := cmp.Or(c.Params["source"], "archive")
 	all := c.Can("/nodes/"+c.Node.Name, "Sys.Audit")
 	keep := slices.DeleteFunc(c.s.LogOf(c.Node).rows(source), func(r row) bool {
 		visible := all || mayList(c.Auth, r)

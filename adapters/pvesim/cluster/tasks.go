@@ -1,6 +1,9 @@
 package cluster
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // This file runs the tasks of a simulated cluster in named stages and keeps their logs and lists.
 
@@ -161,12 +164,7 @@ func (l *TaskLog) finish(t *Task) {
 
 // Running returns the running workers by process id.
 func (l *TaskLog) Running() []*Task {
-	out := make([]*Task, 0, len(l.inFlight))
-	for t := range l.inFlight {
-		out = append(out, t)
-	}
-	slices.SortFunc(out, func(a, b *Task) int { return a.PID - b.PID })
-	return out
+	return slices.SortedFunc(maps.Keys(l.inFlight), func(a, b *Task) int { return a.PID - b.PID })
 }
 
 // Forget removes a task's log file and its rows.

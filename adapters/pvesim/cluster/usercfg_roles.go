@@ -1,6 +1,9 @@
 package cluster
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // privileges of each area, as pve-access-control defines them.
 var privileges = map[string][]string{
@@ -25,13 +28,7 @@ type Privileges map[string]bool
 
 // PrivilegeSet joins lists of privileges.
 func PrivilegeSet(lists ...[]string) Privileges {
-	set := Privileges{}
-	for _, l := range lists {
-		for _, p := range l {
-			set[p] = true
-		}
-	}
-	return set
+	return setOf(slices.Concat(lists...)...)
 }
 
 func without(set Privileges, privs ...string) Privileges {

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,9 +16,7 @@ import (
 // (pve-container: PVE::API2::LXC#create_vm)
 func restoreCT(c *backupCall) {
 	r := c.restoring(cluster.LXC, c.Params["ostemplate"])
-	if r.store == "" {
-		r.store = "local"
-	}
+	r.store = cmp.Or(r.store, "local")
 	if !c.Node.Quorate {
 		c.Fail("cluster not ready - no quorum?")
 		return

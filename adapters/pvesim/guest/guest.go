@@ -79,9 +79,7 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 	if d.Node != "" {
 		n = s.cluster.Nodes[d.Node]
 	}
-	if d.Kind == "" {
-		d.Kind = cluster.QEMU
-	}
+	d.Kind = cmp.Or(d.Kind, cluster.QEMU)
 	if d.VMID == 0 {
 		d.VMID = s.NextID()
 	}

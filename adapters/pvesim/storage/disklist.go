@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,10 +78,7 @@ func (d *Disk) row(used string, noSMART bool) map[string]any {
 		}
 		return text
 	}
-	kind := d.Type
-	if kind == "" {
-		kind = "ssd"
-	}
+	kind := cmp.Or(d.Type, "ssd")
 	m := map[string]any{
 		"devpath": d.DevPath, "size": d.Size, "serial": known(d.Serial), "wwn": known(d.WWN), "model": known(d.Model),
 		"vendor": known(d.Vendor), "gpt": cluster.Flag(d.GPT), "rpm": 0, "type": kind, "health": "UNKNOWN", "wearout": "N/A",

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -103,12 +104,8 @@ func (s *Storages) AddStorage(st Definition) {
 // PutVolume creates a volume.
 func (s *Storages) PutVolume(st *Storage, n *cluster.Node, v VolumeInfo) {
 	v.Node = n.Name
-	if v.Content == "" {
-		v.Content = "images"
-	}
-	if v.Format == "" {
-		v.Format = "raw"
-	}
+	v.Content = cmp.Or(v.Content, "images")
+	v.Format = cmp.Or(v.Format, "raw")
 	if v.CTime == 0 {
 		v.CTime = n.Now().Unix()
 		if at, named := archiveTime(v.VolID); named {
@@ -184,9 +181,7 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind
 	if kind == cluster.LXC {
 		content = "rootdir"
 	}
-	if format == "" {
-		format = "raw"
-	}
+	format = cmp.Or(format, "raw")
 	for i := 0; ; i++ {
 		name := fmt.Sprintf("vm-%d-disk-%d", vmid, i)
 		// A mount point of size 0 is a folder without a limit.

@@ -241,6 +241,5 @@ func (k *Keeper) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
 }
 
 func isCorrupt(err error) bool {
-	var corrupt *op.CorruptStreamError
-	return errors.As(err, &corrupt)
+	return errors.As(err, new(*op.CorruptStreamError))
 }

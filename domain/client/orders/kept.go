@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -162,10 +163,7 @@ func whyKept(k *bin.Keep) op.Obstacle {
 	if k == nil {
 		return op.Obstacle{}
 	}
-	name, by := k.Identity.Name, ""
-	if name == "" {
-		name = "it"
-	}
+	name, by := cmp.Or(k.Identity.Name, "it"), ""
 	if bin.IsCaller(k.By) {
 		by = " by " + personOf(k.By)
 	}
