@@ -196,10 +196,6 @@ func aboutSender(e *mail.SendError) bool {
 	if code := e.EnhancedStatusCode(); code == "5.1.7" || code == "5.1.8" { // RFC 3463: the sender's address
 		return true
 	}
-	for _, about := range []string{"Client host rejected", "Helo command rejected", "Sender address rejected"} {
-		if strings.Contains(e.Error(), about) {
-			return true
-		}
-	}
-	return false
+	phrases := []string{"Client host rejected", "Helo command rejected", "Sender address rejected"}
+	return slices.ContainsFunc(phrases, func(about string) bool { return strings.Contains(e.Error(), about) })
 }

@@ -108,8 +108,7 @@ func permanent(status int) bool {
 
 // failed removes the address from an error.
 func (p *poster) failed(err error) error {
-	var of *url.Error
-	if errors.As(err, &of) {
+	if of, ok := errors.AsType[*url.Error](err); ok {
 		err = of.Err
 	}
 	return fmt.Errorf("send to %s: %w", p.address.Host, p.tls.explain(err))

@@ -103,10 +103,9 @@ func (s *Sim) Volumes() []Volume {
 
 // AddBackup makes a backup of a guest without a task or a recorded effect.
 func (s *Sim) AddBackup(vmid int, store string) (Volume, error) {
-	var out Volume
-	var err error
-	s.clock.Do(func() { out, err = s.backups.AddBackup(vmid, store) })
-	return out, err
+	s.clock.Lock()
+	defer s.clock.Unlock()
+	return s.backups.AddBackup(vmid, store)
 }
 
 // VerifyBackup records the result of a verification, ok or failed. Only Proxmox Backup Servers verify backups.

@@ -77,8 +77,7 @@ func (f Feed) Run(ctx context.Context) {
 		}
 		f.Observer.NoticeWaits(f.To.Name, failing)
 		wait := g.backoff
-		var later *LaterError
-		if errors.As(err, &later) {
+		if later, ok := errors.AsType[*LaterError](err); ok {
 			wait = max(firstPause, min(later.Wait, maxWait))
 		}
 		f.Log.Warn("can't send events to a collector, trying again", "recipient", f.To.Name, "err", err)
@@ -165,8 +164,7 @@ func (g *runningFeed) deliver(ctx context.Context) error {
 	}
 	if len(batch) > 0 {
 		err := g.To.Target.Send(ctx, batch)
-		var refused *RefusedError
-		if errors.As(err, &refused) {
+		if _, refused := errors.AsType[*RefusedError](err); refused {
 			g.batchSize = max(1, len(batch)/2) // the batch may be too large
 		}
 		if err != nil {

@@ -339,8 +339,7 @@ func (d *delivery) save(ctx context.Context, h Handled) error {
 func saveProgress(ctx context.Context, j journal.Updater[progress], clock journal.Clock, after eventstore.Cursor, h Handled) error {
 	h.At = clock.Now().UTC()
 	if p, ok := after.Position(); ok {
-		at := uint64(p)
-		h.After = &at
+		h.After = new(uint64(p))
 	}
 	_, err := j.Update(ctx, func(progress) (journal.Event, error) { return h, nil })
 	return err

@@ -178,8 +178,7 @@ func (b *Op) describe(o *op.Op) {
 	}
 	if o.Started != nil {
 		b.Class, b.Title = string(o.Started.Class), o.Started.Intent.Params.CallTitle()
-		t := TargetOf(o.Started.Target)
-		b.Target = &t
+		b.Target = new(TargetOf(o.Started.Target))
 		b.Keyless, b.Name = o.Keyless(), o.Started.Facts.Name
 		if u, err := signedop.Parse(o.Started.Envelope); err == nil {
 			d := u.UnverifiedDocument() // the gate has verified it

@@ -103,8 +103,7 @@ func boolOf(text string) *bool {
 	if text == "" {
 		return nil
 	}
-	yes := text == "true"
-	return &yes
+	return new(text == "true")
 }
 
 // queryOf returns the query parameter for a member of an intent.

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,31 +100,32 @@ func (a *recoveryAPI) filterRecovery(ctx context.Context, in *recoveryInput) (*r
 		return nil, p
 	}
 	out, err := a.listRecovery(ctx)
-	if err == nil {
-		out.Body.Ops = slices.DeleteFunc(out.Body.Ops, func(it RecoveryItem) bool {
-			states := map[string]bool{"": true, it.State: true, "indeterminate": it.Indeterminate, "corrupt": it.Corrupt != ""}
-			return !states[in.State] || !matches(it.Nonce, it.Name, it.Target, it.Since)
-		})
+	if err != nil {
+		return nil, err
 	}
-	return out, err
+	out.Ops = slices.DeleteFunc(out.Ops, func(it RecoveryItem) bool {
+		states := map[string]bool{"": true, it.State: true, "indeterminate": it.Indeterminate, "corrupt": it.Corrupt != ""}
+		return !states[in.State] || !matches(it.Nonce, it.Name, it.Target, it.Since)
+	})
+	return &recoveryOutput{Body: out}, nil
 }
 
-func (a *recoveryAPI) listRecovery(ctx context.Context) (*recoveryOutput, error) {
+func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
 	// Read the lag before the list, so that the list is at least that current.
 	lag := a.QueueLag()
 	left, waiting := a.left(), a.RecoveryEngine.Waiting()
 	items, err := a.queue.List(ctx)
 	if err != nil {
-		return nil, a.Fault(ctx, "list the recovery queue", err)
+		return Recovery{}, a.Fault(ctx, "list the recovery queue", err)
 	}
-	out := &recoveryOutput{Body: Recovery{
+	out := Recovery{
 		AsOf: a.AsOf(lag), CaughtUp: lag.CaughtUp, Surveyed: route.Ended(a.RecoveryEngine.Ready()), Ops: []RecoveryItem{},
 		Incomplete: gapsOfView(lag),
-	}}
+	}
 	if err := a.RecoveryEngine.Suspended(); err != nil {
-		out.Body.Halted, out.Body.Remedy = err.Error(), "Find the cause, then restart the service."
+		out.Halted, out.Remedy = err.Error(), "Find the cause, then restart the service."
 		if passing := new(leader.TemporaryError); errors.As(err, &passing) {
-			out.Body.Remedy = "Launching resumes automatically once the cause is gone. If that takes long, run writ doctor."
+			out.Remedy = "Launching resumes automatically once the cause is gone. If that takes long, run writ doctor."
 		}
 	}
 	// The view may not yet have ops that the engine has only just given up on.
@@ -138,18 +140,18 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (*recoveryOutput, error)
 			item.WaitsFor = what
 		}
 		if err != nil {
-			return nil, a.Fault(ctx, "read an op in flight", err)
+			return Recovery{}, a.Fault(ctx, "read an op in flight", err)
 		}
 		if show {
-			out.Body.Ops = append(out.Body.Ops, item)
+			out.Ops = append(out.Ops, item)
 		}
 	}
-	slices.SortStableFunc(out.Body.Ops, func(a, b RecoveryItem) int { return a.Since.Compare(b.Since) })
-	if out.Body.Fenced, err = a.fences(ctx, items, waiting); err != nil {
-		return nil, a.Fault(ctx, "list the guests that are protected", err)
+	slices.SortStableFunc(out.Ops, func(a, b RecoveryItem) int { return a.Since.Compare(b.Since) })
+	if out.Fenced, err = a.fences(ctx, items, waiting); err != nil {
+		return Recovery{}, a.Fault(ctx, "list the guests that are protected", err)
 	}
-	if out.Body.Outside, err = a.destroyedOutside(ctx); err != nil {
-		return nil, a.Fault(ctx, "list what was destroyed outside writ", err)
+	if out.Outside, err = a.destroyedOutside(ctx); err != nil {
+		return Recovery{}, a.Fault(ctx, "list what was destroyed outside writ", err)
 	}
 	return out, nil
 }
@@ -272,10 +274,7 @@ func identity(seen op.Observed) string {
 			parts = append(parts, p.name+" "+p.value)
 		}
 	}
-	if len(parts) == 0 {
-		return "no identity was recorded"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "no identity was recorded")
 }
 
 // A RecoveryEngine settles the ops that it couldn't finish.
@@ -330,13 +329,5 @@ func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue Recover
 	}
 	offline := *a
 	offline.readGuest = nil
-	return a.read, offline.read
-}
-
-func (a *recoveryAPI) read(ctx context.Context) (Recovery, error) {
-	out, err := a.listRecovery(ctx)
-	if err != nil {
-		return Recovery{}, err
-	}
-	return out.Body, nil
+	return a.listRecovery, offline.listRecovery
 }

@@ -115,10 +115,8 @@ func (a *api) watchChanges(ctx context.Context) {
 
 // sleep waits for a duration, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 	case <-ctx.Done():
 	}
 }

@@ -208,9 +208,7 @@ func taskLogLines(c *call) {
 		return
 	}
 	start, limit := c.Int("start", 0), c.Int("limit", 50)
-	if limit == 0 {
-		limit = len(lines)
-	}
+	limit = cmp.Or(limit, len(lines))
 	out := []map[string]any{}
 	for i := start; i < len(lines) && i < start+limit; i++ {
 		out = append(out, map[string]any{"n": i + 1, "t": lines[i]})

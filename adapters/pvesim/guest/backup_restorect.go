@@ -233,11 +233,7 @@ func (r *restore) extractCT(t *cluster.Task) string {
 func (r *restore) configCT(t *cluster.Task) string {
 	t.Print("merging backed-up and given configuration..")
 	values := r.restoredConfig()
-	for k := range values {
-		if cluster.DriveKey.MatchString(k) {
-			delete(values, k)
-		}
-	}
+	maps.DeleteFunc(values, func(k, _ string) bool { return cluster.DriveKey.MatchString(k) })
 	for _, sl := range r.disks {
 		values[sl.key] = sl.volid + ",size=" + cluster.FormatSize(sl.size)
 		for part := range strings.SplitSeq(sl.drive, ",") {

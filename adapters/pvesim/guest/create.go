@@ -135,9 +135,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 				t.Print(formatting(st.FilePath(volid), format, size))
 			}
 			t.Print(k + ": successfully created disk '" + v + "'")
-			if boot == "" {
-				boot = "order=" + k
-			}
+			boot = cmp.Or(boot, "order="+k)
 		case k == "rootfs":
 			volid, _, _ := strings.Cut(v, ",")
 			if _, vol := s.storages.Volume(t.Node, volid); vol == nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -92,12 +93,10 @@ func (c *Checkup) progress(what string) {
 
 // list adds an entry, unless its problem is listed. doctor has the further details.
 func (c *Checkup) list(e attention.Entry) {
-	for _, listed := range c.Entries {
-		if listed.Topic() == e.Topic() || listed.Text == e.Text {
-			return
-		}
+	isSame := func(listed attention.Entry) bool { return listed.Topic() == e.Topic() || listed.Text == e.Text }
+	if !slices.ContainsFunc(c.Entries, isSame) {
+		c.Entries = append(c.Entries, e)
 	}
-	c.Entries = append(c.Entries, e)
 }
 
 // failAccess reports a user, role, right or secret that doesn't work.

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,26 +30,27 @@ func (w *world) requests() []pvesim.RequestRecord {
 // effects returns what really happened to guests in this scene.
 func (w *world) effects() []cluster.Effect { return w.sim.Effects()[w.seenEffects:] }
 
-// destroyed counts how often this very machine was destroyed.
-func (w *world) destroyed(g pvesim.Guest) int {
-	n := 0
-	for _, e := range w.sim.Effects() {
-		if e.Kind == cluster.GuestDestroyed && e.Instance == g.Instance {
+func count[T any](all []T, matches func(T) bool) (n int) {
+	for _, item := range all {
+		if matches(item) {
 			n++
 		}
 	}
 	return n
 }
 
+// destroyed counts how often this very machine was destroyed.
+func (w *world) destroyed(g pvesim.Guest) int {
+	return count(w.sim.Effects(), func(e cluster.Effect) bool {
+		return e.Kind == cluster.GuestDestroyed && e.Instance == g.Instance
+	})
+}
+
 // touched counts the effects on this very machine, except for those of the recycle bin.
 func (w *world) touched(g pvesim.Guest) int {
-	n := 0
-	for _, e := range w.sim.Effects() {
-		if e.Instance == g.Instance && e.Kind != cluster.GuestSetAside && e.Kind != cluster.GuestKept {
-			n++
-		}
-	}
-	return n
+	return count(w.sim.Effects(), func(e cluster.Effect) bool {
+		return e.Instance == g.Instance && e.Kind != cluster.GuestSetAside && e.Kind != cluster.GuestKept
+	})
 }
 
 // alive reports whether this very machine exists unchanged, with all its disks.
@@ -79,30 +81,26 @@ func (w *world) claimUntouched() claim {
 
 // deleteRequests counts this scene's requests to destroy a guest.
 func (w *world) deleteRequests(vmid int) int {
-	n := 0
-	for _, r := range w.requests() {
-		if r.Method == http.MethodDelete && strings.HasSuffix(r.Path, fmt.Sprintf("/%d", vmid)) {
-			n++
-		}
-	}
-	return n
+	return count(w.requests(), func(r pvesim.RequestRecord) bool {
+		return r.Method == http.MethodDelete && strings.HasSuffix(r.Path, fmt.Sprintf("/%d", vmid))
+	})
 }
 
 // effectsText describes what happened on the host in this scene.
-func (w *world) effectsText() string {
+func (w *world) effectsText() string { return w.effectsSince(0) }
+
+// effectsSince describes what happened on the host after the first n effects of the scene.
+func (w *world) effectsSince(n int) string {
 	verbs := map[cluster.EffectKind]string{
 		cluster.GuestDestroyed: "destroyed", cluster.GuestSetAside: "set aside", cluster.GuestKept: "put back",
 	}
 	var words []string
-	for _, e := range w.effects() {
+	for _, e := range w.effects()[n:] {
 		if verb, ok := verbs[e.Kind]; ok {
 			words = append(words, fmt.Sprintf("VM %d %q %s", e.VMID, e.Name, verb))
 		}
 	}
-	if len(words) == 0 {
-		return "nothing"
-	}
-	return strings.Join(words, ", ")
+	return cmp.Or(strings.Join(words, ", "), "nothing")
 }
 
 // onRecord folds an op from the ledger, which checks its chain and transitions.

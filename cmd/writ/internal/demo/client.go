@@ -2,6 +2,7 @@ package demo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -24,12 +25,7 @@ type answer struct {
 	Detail  string `json:"detail"`
 }
 
-func (a answer) word() string {
-	if a.Outcome != "" {
-		return a.Outcome
-	}
-	return a.Reason
-}
+func (a answer) word() string { return cmp.Or(a.Outcome, a.Reason) }
 
 // deliver submits an intent with a writ, and waits for the op's end.
 func (w *world) deliver(ctx context.Context, intent op.Intent, writ []byte) (answer, error) {

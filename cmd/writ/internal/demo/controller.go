@@ -82,11 +82,7 @@ func (c controller) remove(ctx context.Context) (reply, error) {
 }
 
 func (c controller) call(ctx context.Context, method, path string, form url.Values) (reply, error) {
-	var body io.Reader
-	if form != nil {
-		body = strings.NewReader(form.Encode())
-	}
-	req, err := http.NewRequestWithContext(ctx, method, c.url+"/api2/json"+path, body)
+	req, err := http.NewRequestWithContext(ctx, method, c.url+"/api2/json"+path, strings.NewReader(form.Encode()))
 	if err != nil {
 		return reply{}, err
 	}

@@ -243,22 +243,7 @@ func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
 }
 
 func countDestroyed(sim *pvesim.Sim) int {
-	n := 0
-	for _, e := range sim.Effects() {
-		if e.Kind == cluster.GuestDestroyed {
-			n++
-		}
-	}
-	return n
-}
-
-// effectsSince returns what happened on the host after the first n effects of the
-// scene.
-func (w *world) effectsSince(n int) string {
-	seen := w.seenEffects
-	w.seenEffects += n
-	defer func() { w.seenEffects = seen }()
-	return w.effectsText()
+	return count(sim.Effects(), func(e cluster.Effect) bool { return e.Kind == cluster.GuestDestroyed })
 }
 
 // sceneAccount compares the whole ledger with the host's account while the service is stopped,

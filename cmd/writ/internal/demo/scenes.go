@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,13 +166,9 @@ func (w *world) eventsOnArrival(ctx context.Context, vmid int, n op.Nonce) (<-ch
 
 // effectsByOthers counts the effects on a machine that the op's recorded task did not cause.
 func (w *world) effectsByOthers(o op.Op, g pvesim.Guest) int {
-	n := 0
-	for _, e := range w.sim.Effects() {
-		if e.Instance == g.Instance && (o.Running == nil || e.UPID != o.Running.UPID) {
-			n++
-		}
-	}
-	return n
+	return count(w.sim.Effects(), func(e cluster.Effect) bool {
+		return e.Instance == g.Instance && (o.Running == nil || e.UPID != o.Running.UPID)
+	})
 }
 
 // deliveries is how often scene 4 submits its writ concurrently.
@@ -246,10 +243,8 @@ func (w *world) deliverAtOnce(ctx context.Context, n int, intent op.Intent, writ
 	}
 	close(now)
 	all.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return nil, err
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
 	}
 	return answers, nil
 }

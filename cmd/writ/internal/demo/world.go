@@ -109,10 +109,7 @@ func newWorld(ctx context.Context, c *console.Console, show *show, o Options) (w
 		}
 	}
 	w.onClose(func() error { return w.stopService(ctx) })
-	if err := w.startService(ctx); err != nil {
-		return w, err
-	}
-	return w, nil
+	return w, w.startService(ctx)
 }
 
 func (w *world) onClose(f func() error) { w.closers = append(w.closers, f) }

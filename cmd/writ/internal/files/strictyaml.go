@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"cmp"
 	"encoding"
 	"errors"
 	"fmt"
@@ -189,10 +190,7 @@ func (y *YAMLFile) check(n *yaml.Node, t reflect.Type, path string) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	named := path
-	if named == "" {
-		named = "the file"
-	}
+	named := cmp.Or(path, "the file")
 	switch {
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
 		return wrong("write the value out", "%s: anchors and aliases are not allowed", named)

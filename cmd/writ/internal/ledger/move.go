@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,9 +127,7 @@ func Backup(ctx context.Context, store *Ledger, folder, name string) (record.Bac
 		return record.BackupMade{}, errors.New("the ledger is in EventStoreDB: back it up as its documentation says")
 	}
 	now := clock.System{}.Now()
-	if name == "" {
-		name = fmt.Sprintf("%s-%s", store.LedgerID(), now.Format("20060102t150405z"))
-	}
+	name = cmp.Or(name, fmt.Sprintf("%s-%s", store.LedgerID(), now.Format("20060102t150405z")))
 	if !IsBackupName(name) {
 		return record.BackupMade{}, fmt.Errorf("%q is not the name of a backup: lower-case letters, digits, dots and dashes", name)
 	}
