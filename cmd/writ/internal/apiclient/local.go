@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -121,4 +122,22 @@ func (s *socket) send(req *http.Request) (*http.Response, error) {
 	}
 	req.Header.Set(route.UserHeader, cmp.Or(os.Getenv("SUDO_USER"), console.LoginName()))
 	return s.http.Do(req)
+}
+
+// AwaitReady waits until the service leads: only then does it put policies in force.
+func (c *Client) AwaitReady(ctx context.Context) error {
+	late := time.After(time.Minute)
+	for {
+		ready, err := c.Readiness(ctx)
+		if err == nil && ready.Ready {
+			return nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-late:
+			return errors.Join(errors.New("the service is not ready after a minute: writ doctor says why"), err)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }

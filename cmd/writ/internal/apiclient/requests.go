@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // Requests returns a page of the list of requests.
@@ -164,4 +165,27 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce
 		)
 	}
 	return "", console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
+}
+
+// StatusText returns the status of an order in one line; empty if the service has sent none.
+func StatusText(s *request.Status) string {
+	if s == nil {
+		return ""
+	}
+	line := s.Word()
+	switch {
+	case s.WaitsFor == request.NeedSettlement:
+		line += ", with an unknown outcome (writ recovery ls)"
+	case s.WaitsFor != "" && s.Phase == request.PhaseWaiting:
+		line += " for " + s.WaitsFor.What()
+	case s.WaitsFor != "":
+		line += ", and waiting for " + s.WaitsFor.What()
+	}
+	if s.EndedBy != "" {
+		line += " by " + s.EndedBy
+	}
+	if s.Why != "" {
+		line += ": " + console.Plain(s.Why)
+	}
+	return console.OneLine(line)
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/gate"
@@ -87,4 +88,25 @@ func CompilePolicy(path string) (*gate.Policy, error) {
 func PolicyOrNil(path string) *gate.Policy {
 	policy, _ := CompilePolicy(path)
 	return policy
+}
+
+// normalizeTimes rewrites the times of keys in the one form that the gate accepts. So the ledger only holds that form,
+// and older versions can read it. The gate reports invalid times.
+func normalizeTimes(d *gate.PolicyDocument) {
+	for _, person := range d.People {
+		for i := range person.Keys {
+			k := &person.Keys[i]
+			k.NotBefore = inUTC(k.NotBefore)
+			k.NotAfter = inUTC(k.NotAfter)
+			k.RevokedAt = inUTC(k.RevokedAt)
+		}
+	}
+}
+
+func inUTC(text string) string {
+	t, ok := gate.ParseTime(text)
+	if !ok {
+		return text
+	}
+	return t.Format(time.RFC3339Nano)
 }
