@@ -54,7 +54,9 @@ func TestOnlyRotationHasPowerOverWritsOwnGuest(t *testing.T) {
 	role.Allow = append(role.Allow, gate.Rule{Classes: deletes, On: gate.On{VMIDs: []string{"100-199"}}, Standing: true})
 	doc.Roles["operator"] = role
 	for _, only := range []signedop.Only{{}, {Snapshots: []string{"auto*"}}} {
-		order := orderOf("a", func(s *signedop.StandingOrder) { s.Classes, s.Undo, s.Only, s.On.VMIDs = deletes, "", only, []string{"100-199"} })
+		order := orderOf("a", func(s *signedop.StandingOrder) {
+			s.Classes, s.Undo, s.Only, s.On.VMIDs = deletes, "", only, []string{"100-199"}
+		})
 		powers := gate.PowersOf(gate.Situation{Policy: must(gate.Compile(doc, 1)), Site: site, Now: now, Orders: []gate.RecordedOrder{order}})
 		if got := powers.OfOrders().OnGuest(site, 150, op.Facts{Found: true}); len(got) != len(only.Snapshots) {
 			t.Errorf("only %+v: got %v", only, got.Statements(now))
