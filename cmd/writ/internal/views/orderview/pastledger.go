@@ -9,7 +9,7 @@ import (
 )
 
 // maxRecentBytes limits the events that a pastLedger keeps in memory.
-const maxRecentBytes = 1 << 20
+const maxRecentBytes = 64 << 10
 
 // A pastLedger has the streams of a ledger as they were at the event that is being applied.
 type pastLedger struct {
