@@ -305,7 +305,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 	}
 	x.findSharers(ctx)
 	if host.IsRoutine(ctx) {
-		x.addGap(op.GapBackups+"of the guest, its permissions and its pool", "skipped on purpose under a standing order; writ plan shows them", false)
+		x.addGap(op.GapBackups+"and permissions of the guest, and its pool", "skipped on purpose under a standing order; writ plan shows them", false)
 		return
 	}
 	x.backups(ctx, x.vmid(), "")

@@ -88,7 +88,7 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 	var w candidate
 	var why []string
 	for i, h := range slices.Concat(rotations, others) {
-		switch i {
+		switch i { // the target is read once for each kind of order
 		case len(rotations):
 			w, err = d.readCandidate(ctx, epoch, a)
 		case 0:

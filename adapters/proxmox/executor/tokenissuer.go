@@ -106,7 +106,8 @@ func (p *tokenIssuer) checkNode(ctx context.Context) error {
 // a copy of the ledger that doesn't know the attempt can't use it.
 func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 	if p.attempt.Class == op.GuestSetAside && p.number == 1 {
-		return nil // this process has just drawn the nonce, so makeToken finds the only token that a clone of it can have made
+		// The nonce is new and random. Only a clone of this process can share it, and makeToken detects that clone's token.
+		return nil
 	}
 	list, err := p.host.List(ctx, p.at)
 	if err != nil {

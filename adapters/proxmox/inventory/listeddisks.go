@@ -79,8 +79,8 @@ func hasMovedGuest(status string) bool {
 	return status == "OK" || status == "migration problems" || strings.HasPrefix(status, "WARNINGS: ")
 }
 
-// A listsDisk marks a storage in a look.
-type listsDisk nodeStorage
+// An activeStorage is the key under which a look notes that a storage has listed a disk.
+type activeStorage nodeStorage
 
 // ListDisksAhead adds the lists of a guest's disks to the context's look. A storage that lists one of them is active, so the look
 // needn't ask for its status, which costs the host as much as a destroy.
@@ -93,7 +93,7 @@ func (cl *Cluster) ListDisksAhead(ctx context.Context, seen op.Observed) {
 	}
 	if disks, _ := storages.Disks(ctx, seen.Node, op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.Volumes, nil); disks != nil {
 		for _, v := range disks.Volumes {
-			host.LookOf(ctx).Answers.Store(listsDisk{seen.Node, storages.StorageOf(v.ID).Name}, true)
+			host.LookOf(ctx).Answers.Store(activeStorage{seen.Node, storages.StorageOf(v.ID).Name}, true)
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacl
 // IsStorageActive asks a node whether it can use a storage now.
 func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (bool, error) {
 	if look := host.LookOf(ctx); look != nil {
-		if _, active := look.Answers.Load(listsDisk{node, storage}); active {
+		if _, active := look.Answers.Load(activeStorage{node, storage}); active {
 			return true, nil
 		}
 	}

@@ -24,8 +24,8 @@ const (
 const (
 	// patience is how long Reconcile waits for one guest before it goes on to the next.
 	patience = 5 * time.Second
-	// maxLooks is how many due guests are checked at a time on one storage. If so many hang, the storage is the likely cause.
-	maxLooks = 2
+	// maxChecks is how many due guests are checked at a time on one storage. If so many hang, the storage is the likely cause.
+	maxChecks = 2
 )
 
 // takeUp advances a guest for Reconcile. A guest that is still being advanced stays due.
@@ -61,8 +61,8 @@ func (l lane) overlaps(other lane) bool {
 type claim struct {
 	lanes []lane
 	since time.Time
-	// onlyLooks: the guest hasn't been released, so its check may hang without blocking the storages.
-	onlyLooks bool
+	// unreleased: the guest hasn't been released, so its check may hang without blocking the storages.
+	unreleased bool
 }
 
 // lanesOf returns the storages that a guest's destroy works on.
@@ -81,18 +81,18 @@ func (k *Keeper) lanesOf(ctx context.Context, g bin.Guest) (all []lane) {
 
 // isTaken reports whether other guests occupy one of some lanes. The caller holds k.mu.
 func (k *Keeper) isTaken(stream string, lanes []lane, now time.Time) bool {
-	looks := 0
+	checks := 0
 	for other, c := range k.claims {
 		shared := slices.ContainsFunc(lanes, func(l lane) bool { return slices.ContainsFunc(c.lanes, l.overlaps) })
 		switch {
 		case other == stream, !shared, now.Sub(c.since).Abs() >= stuckAfter:
-		case c.onlyLooks:
-			looks++
+		case c.unreleased:
+			checks++
 		default:
 			return true
 		}
 	}
-	return looks >= maxLooks
+	return checks >= maxChecks
 }
 
 // isStillQueued reports whether nothing has changed for a guest in the queue. That spares the ledger hundreds of reads a second.
@@ -119,7 +119,7 @@ func (a *advance) enqueue(ctx context.Context, step bin.Step) (waits bool) {
 			entry.schedule(g, bin.Step{At: now})
 			entry.queuedFor = lanes
 		} else {
-			a.claims[g.Stream] = claim{lanes: lanes, since: now, onlyLooks: !releases}
+			a.claims[g.Stream] = claim{lanes: lanes, since: now, unreleased: !releases}
 		}
 	})
 	return waits
