@@ -40,12 +40,17 @@ func (g *Gateway) refuseAttachment(w http.ResponseWriter, r *http.Request, c cal
 // A destroy spares such a disk, so tools use it for data that outlives a guest. The tool that has removed the guest can no longer
 // see that guest to detach the disk, so this tool may attach the disk elsewhere.
 func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.Call, a call.Attachment) bool {
-	all := g.recycled(r.Context())
-	if len(all) == 0 || a.Volume == "" || a.To == 0 {
+	all, err := g.readBin(r.Context())
+	isEmpty := err == nil && len(all) == 0
+	if isEmpty || a.Volume == "" || a.To == 0 {
 		return false
 	}
 	who, ok := g.identify(w, r, c)
 	if !ok {
+		return true
+	}
+	if err != nil {
+		replyNotDone(w, c, "writ can't check whose disk "+a.Param+" is", err)
 		return true
 	}
 	hidden := removedBy(all, who)

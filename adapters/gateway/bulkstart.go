@@ -20,7 +20,13 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 	if !ok {
 		return false
 	}
-	all := g.recycled(r.Context())
+	all, err := g.readBin(r.Context())
+	if isBuilding(err) { // but not during an outage, when this call may start the ledger's database
+		if _, ok := g.identify(w, r, c); ok {
+			replyNotDone(w, c, "writ can't leave out the guests in the recycle bin yet, so wait, or start each guest by itself", err)
+		}
+		return true
+	}
 	inBin := func(vmid int) bool { return all[vmid] != nil && isRemoved(all[vmid]) }
 	if len(all) == 0 || (len(start.Listed) > 0 && !slices.ContainsFunc(start.Listed, inBin)) {
 		return false

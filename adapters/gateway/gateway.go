@@ -60,7 +60,8 @@ type Config struct {
 	ArchiveStorages func(ctx context.Context, node, archive string) (all, lacking []string, err error)
 	// Waiting describes the operations on a guest that wait for approval, for its notes. Optional.
 	Waiting func(ctx context.Context, vmid int) ([]string, error)
-	// Recycled returns the guests in the recycle bin by VMID; after an error, those that it knew last. nil: there is no bin.
+	// Recycled returns the guests in the recycle bin by VMID; after an error, those that it knew last, or nil if it never knew them.
+	// Optional.
 	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	// HadOp reports whether an op on record had a guest with this VMID as its target.
 	HadOp func(ctx context.Context, vmid int) (bool, error)

@@ -25,7 +25,7 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	if !one || !keeps {
 		return false
 	}
-	x := g.recycled(r.Context())[at.Guest.VMID]
+	x := g.recycledGuest(r.Context(), at.Guest.VMID)
 	if x == nil || x.MarkedAt.IsZero() || *x.Order.Target.Guest != *at.Guest {
 		return false
 	}

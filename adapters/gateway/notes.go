@@ -36,7 +36,7 @@ func (g *Gateway) hints(r *http.Request, c call.Call) []string {
 			g.cfg.Log.Warn("can't add pending approvals to a guest's notes", "vmid", at.Guest.VMID, "err", err)
 		}
 	}
-	if hint := binHint(g.recycled(r.Context())[at.Guest.VMID]); hint != "" {
+	if hint := binHint(g.recycledGuest(r.Context(), at.Guest.VMID)); hint != "" {
 		texts = append(texts, hint)
 	}
 	return texts

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/projections"
 )
 
 // Programs don't see the guests that they have put into the recycle bin: they would wait until such a guest is gone, or keep
@@ -24,17 +25,42 @@ import (
 //
 // Only replies are filtered. A guest stays in its pool, because pools decide the policy's scope.
 
-// recycled returns the guests in the recycle bin. Reads must also pass while the ledger is unavailable.
-func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
+// readBin returns the guests in the recycle bin, or those that it knew last. It only fails if they have been unknown since the start.
+func (g *Gateway) readBin(ctx context.Context) (map[int]*bin.Guest, error) {
 	if g.cfg.Recycled == nil {
-		return nil
+		return map[int]*bin.Guest{}, nil
 	}
 	guests, err := g.cfg.Recycled(ctx)
+	if guests == nil {
+		return nil, err
+	}
 	if err != nil {
 		g.cfg.Log.Warn("the recycle bin can't be read, so programs see its guests as they were before", "err", err)
 	}
+	return guests, nil
+}
+
+// recycled is readBin for replies, which must also pass while the recycle bin is unknown. A list may then have a removed guest, as the
+// host's own lists do for some seconds.
+func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
+	guests, _ := g.readBin(ctx)
 	return guests
 }
+
+// recycledGuest returns the guest with a VMID if it is in the recycle bin; otherwise nil.
+func (g *Gateway) recycledGuest(ctx context.Context, vmid int) *bin.Guest {
+	guests, err := g.readBin(ctx)
+	if !isBuilding(err) {
+		return guests[vmid]
+	}
+	x, err := g.cfg.Orders.Waiting(ctx, vmid) // its own stream needs no view
+	if err != nil || x == nil || !x.InBin() {
+		return nil
+	}
+	return x
+}
+
+func isBuilding(err error) bool { return errors.As(err, new(*projections.BehindError)) }
 
 // removedBy returns the guests that a program has removed. A token is always a program's. A password can also be a person's.
 func removedBy(all map[int]*bin.Guest, who Caller) map[int]bool {
@@ -65,9 +91,13 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 	if !aboutGuests || fromBrowser(r) {
 		return false
 	}
-	all := g.recycled(r.Context())
-	mayShowRemoved := list || all[vmid] != nil
-	if len(all) == 0 || !mayShowRemoved {
+	var all map[int]*bin.Guest
+	if list {
+		all = g.recycled(r.Context())
+	} else if x := g.recycledGuest(r.Context(), vmid); x != nil {
+		all = map[int]*bin.Guest{vmid: x}
+	}
+	if len(all) == 0 {
 		return false
 	}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
@@ -97,7 +127,7 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 	if !one || c.Reads() || !strings.HasSuffix(c.Path, "/clone") {
 		return false
 	}
-	x := g.recycled(r.Context())[at.Guest.VMID]
+	x := g.recycledGuest(r.Context(), at.Guest.VMID)
 	if x == nil {
 		return false
 	}

@@ -43,10 +43,11 @@ func NewBin(view *projections.Runner, ledger journal.Ledger, now func() time.Tim
 }
 
 // Guests returns the guests in the recycle bin by VMID, with those on their way in or out. Callers must not change them. If the
-// ledger can't be read, it returns the guests that it knew last, and reports the error once for each pause.
+// ledger can't be read, it returns the guests that it knew last, and reports the error once for each pause. Until it has read the view,
+// it returns nil and an error.
 func (b *Bin) Guests(ctx context.Context) (map[int]*bin.Guest, error) {
 	guests, updated, err := b.read(ctx)
-	if !updated {
+	if !updated && guests != nil {
 		return guests, nil
 	}
 	return guests, err
@@ -71,7 +72,7 @@ func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ e
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateTime) // others share the result
 	defer cancel()
 	b.failed = b.update(ctx)
-	if b.failed != nil {
+	if _, isBuilding := errors.AsType[*projections.BehindError](b.failed); b.failed != nil && !isBuilding { // the view limits that wait
 		b.tryAt = b.now().Add(updatePause)
 	}
 	return b.guests, true, b.failed

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -211,5 +212,37 @@ func TestFilterByNameFindsTheApprovalsOfAllItsGuests(t *testing.T) {
 		if got := strings.Count(text, `"kind":"approval"`); got != guests {
 			t.Errorf("got %d approvals, want %d", got, guests)
 		}
+	})
+}
+
+// Missing evidence proves nothing, so a recycle bin that isn't known yet must not count as empty.
+func TestGatewayGuardsRecycleBinWhileItsViewIsBuilt(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		const removed, other = "/nodes/pve1/qemu/105", "/nodes/pve1/qemu/911"
+		w, disk := servicetest.NewRecyclingWorld(t), sitetest.Claimed("data")
+		sitetest.NoError(t, w.Sim.AddVolume(disk))
+		w.Sim.EditGuest(105, map[string]string{"scsi1": disk.VolID + ",size=1G"})
+		w.Remove(105)
+		release := restartWithout(w, "guests", nil)
+		want := func(text, method, path string, form ...string) {
+			t.Helper()
+			began := time.Now()
+			if a := w.Call(w.Gateway, method, path, form...); !strings.Contains(a.Status, text) || time.Since(began) > 5*time.Second {
+				t.Errorf("%s %s %s: got %+v after %s, want %q", method, path, form, a, time.Since(began), text)
+			}
+		}
+		for range 2 { // also after a read of the recycle bin has failed
+			want(`"guests"`, "PUT", other+"/config", "scsi1="+disk.VolID)
+			want(`"guests"`, "POST", "/nodes/pve1/startall", "force=1")
+		}
+		want("does not exist", "GET", removed+"/config")
+		want("recycle bin", "POST", removed+"/clone", "newid=300")
+		want("200 OK", "GET", "/cluster/resources")
+		want("200 OK", "GET", other+"/config")
+		want("200 OK", "PUT", other+"/config", "memory=1024")
+		want("200 OK", "POST", other+"/status/start")
+		release()
+		synctest.Wait()
+		want("200 OK", "PUT", other+"/config", "scsi1="+disk.VolID) // the tool that has removed its guest may
 	})
 }
