@@ -118,7 +118,7 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 	} else if o.Request != nil && !isKept(o.Request.Wait) {
 		o.Code = console.ExitTryAgain
 	}
-	o.Safe = new(o.Request != nil && (o.Request.Wait == nil || o.Request.OrderStatus().GuestKept() || isKept(o.Request.Wait)))
+	o.Safe = new(o.Request != nil && !onlyDeclined(o.Request) && (o.Request.OrderStatus().GuestKept() || isKept(o.Request.Wait)))
 	if o.Error != "" {
 		o.Error += "; " + request.NotSafe
 	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
@@ -147,11 +147,16 @@ func isKept(w *requests.GuestWait) bool {
 	return state == bin.StateKept || staysProtected
 }
 
+// onlyDeclined reports whether a keep found that its guest didn't wait. Such a keep bars no signed writ.
+func onlyDeclined(r *requests.OpRequest) bool {
+	return r.Wait == nil && r.Status != nil && r.Status.Outcome == request.OutcomeDeclined
+}
+
 // keptText says what became of a guest that was kept for a reason.
 func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
-	case wait == nil && r.Status != nil && r.Status.Outcome == request.OutcomeDeclined:
+	case onlyDeclined(r):
 		fmt.Fprintf(w, "kept: %s\nIt wasn't waiting, so writ has declined its open orders. Standing orders still cover other calls.\n"+
 			"A signed writ file can still destroy it: to prevent that, run writ void FILE.\n", name)
 	case wait == nil || bin.State(wait.State) == bin.StateKept:

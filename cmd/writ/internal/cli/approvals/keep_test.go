@@ -1,6 +1,7 @@
 package approvals
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -17,6 +18,13 @@ func TestKeepThatOnlyDeclinesWarnsOfSignedWrits(t *testing.T) {
 		}
 		if out, code := keepWith(t, routes, "--qemu", "101"); code != 0 || strings.Contains(out, "writ void") == waits {
 			t.Errorf("waits %t: got %d and\n%s", waits, code, out)
+		}
+		var answer struct {
+			Safe *bool `json:"safe"`
+		}
+		out, _ := keepWith(t, routes, "--qemu", "101", "--json")
+		if err := json.Unmarshal([]byte(out), &answer); err != nil || answer.Safe == nil || *answer.Safe != waits {
+			t.Errorf("waits %t: got %s", waits, out)
 		}
 	}
 }
