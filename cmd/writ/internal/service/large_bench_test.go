@@ -44,6 +44,7 @@ func BenchmarkLargeLedger(b *testing.B) {
 	for _, ops := range largeSizes(*largeOps) {
 		b.Run(fmt.Sprint("ops=", ops), func(b *testing.B) {
 			r.dir, r.name = filepath.Join(dir, strconv.Itoa(ops)), b.Name()
+			r.smallestDir = cmp.Or(r.smallestDir, r.dir)
 			fillLedger(b, r.dir, agedPlan{periods: ops / agedOpsPerDay / agedPeriod, workdays: agedPeriod, until: time.Now()})
 			b.Run("service", r.benchService)
 			b.Run("export", r.benchExport)
@@ -63,6 +64,7 @@ func largeSizes(largest int) []int {
 // A largeRun measures the program on one ledger after another.
 type largeRun struct {
 	program, dir, name string
+	smallestDir        string             // has the first ledger
 	smallest           map[string]float64 // the figures of the first ledger
 	baseline           *servingProcess    // serves the first ledger
 	whole              *testing.B
@@ -80,20 +82,14 @@ func (r *largeRun) report(b *testing.B, figure float64, unit string) {
 
 func (r *largeRun) benchService(b *testing.B) {
 	work := r.dir + "-work"
-	reportStart := func(b *testing.B, p *servingProcess) {
-		_, peak := p.memory(b)
-		r.report(b, p.processor(b).Seconds(), "cpu-s")
-		r.report(b, peak, "MiB")
-		settle(b, filepath.Join(work, "ledger-views", "db"))
-	}
 	// A run without this part continues the ledger of an earlier run, whose kept guests make the recycle bin slower to list.
-	b.Run("first-start", func(b *testing.B) {
-		linkFolder(b, r.dir, work)
-		reportStart(b, newAgedSite(b, work).serve(b, r.program))
-	})
+	b.Run("first-start", func(b *testing.B) { r.benchFirstStart(b, work) })
 	site := newAgedSite(r.whole, work)
 	p := site.serve(r.whole, r.program)
-	b.Run("restart", func(b *testing.B) { reportStart(b, p) })
+	b.Run("restart", func(b *testing.B) {
+		r.report(b, p.startCost.Seconds(), "cpu-s")
+		r.report(b, p.startPeak, "MiB")
+	})
 	for i := range agedInBin {
 		p.remove(b, firstCIVMID+i)
 	}
@@ -108,6 +104,32 @@ func (r *largeRun) benchService(b *testing.B) {
 	if r.name == fmt.Sprint(r.whole.Name(), "/ops=", *largeOps) { // last, because it changes what the lists show
 		b.Run("subscribers", func(b *testing.B) { benchSubscribers(b, site, p) })
 	}
+}
+
+// benchFirstStart builds the views of the smallest ledger again and again beside those of a larger one, because the speed of a virtual
+// machine drifts.
+func (r *largeRun) benchFirstStart(b *testing.B, work string) {
+	launch := func(from, in string) *servingProcess {
+		linkFolder(b, from, in)
+		return newAgedSite(b, in).launch(b, r.program)
+	}
+	p := launch(r.dir, work)
+	var builds, sum float64
+	for r.dir != r.smallestDir && !route.Ended(p.built) {
+		small := launch(r.smallestDir, r.smallestDir+"-beside")
+		small.awaitBuilt(b)
+		small.stop()
+		builds, sum = builds+1, sum+small.startCost.Seconds()
+	}
+	p.awaitBuilt(b)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(p.startCost.Seconds(), "cpu-s")
+	b.ReportMetric(p.startPeak, "MiB")
+	if builds > 0 {
+		b.ReportMetric(sum/builds, "cpu-s-smallest")
+		b.ReportMetric(p.startCost.Seconds()/(sum/builds), "cpu-s-ratio")
+	}
+	settle(b, filepath.Join(work, "ledger-views", "db"))
 }
 
 // benchQuestion asks two services in turn, because the speed of a virtual machine drifts.
@@ -154,8 +176,7 @@ func (r *largeRun) benchCommand(b *testing.B, words ...string) {
 	go func() { _, _ = io.Copy(io.Discard, out); close(ended) }()
 	peak := 0.0 // the process's rusage would include its parent's peak
 	for !route.Ended(ended) {
-		_, now := p.memory(b)
-		peak = max(peak, now)
+		peak = max(peak, p.peakMemory(b))
 		time.Sleep(20 * time.Millisecond)
 	}
 	if err := p.cmd.Wait(); err != nil {

@@ -24,6 +24,12 @@ type servingProcess struct {
 	url  string
 	esdb string // the address for clients of EventStoreDB
 	stop func()
+
+	built chan struct{} // closed when it is ready and has built all views, or has ended
+	// These are set before that.
+	startCost time.Duration // processor time
+	startPeak float64       // MiB
+	startErr  error
 }
 
 // buildProgram builds writ as it is shipped: with cgo, its memory is managed differently.
@@ -40,6 +46,21 @@ func buildProgram(b *testing.B) string {
 
 // serve starts the program for a site, and returns when it is ready and has built all views.
 func (s *binSite) serve(b *testing.B, program string) *servingProcess {
+	b.Helper()
+	p := s.launch(b, program)
+	p.awaitBuilt(b)
+	return p
+}
+
+func (p *servingProcess) awaitBuilt(b *testing.B) {
+	b.Helper()
+	if <-p.built; p.startErr != nil {
+		b.Fatal(p.startErr)
+	}
+}
+
+// launch is serve without the wait.
+func (s *binSite) launch(b *testing.B, program string) *servingProcess {
 	b.Helper()
 	addr, host := porttest.Free(b), s.conf.Host.Proxmox
 	p := &servingProcess{url: "http://" + addr, esdb: porttest.Free(b), cmd: exec.Command(program, "serve", "--config", s.conf.Source)}
@@ -64,16 +85,28 @@ func (s *binSite) serve(b *testing.B, program string) *servingProcess {
 		<-ended
 	}
 	b.Cleanup(p.stop)
-	for began := time.Now(); ; {
-		select {
-		case <-ended:
-			b.Fatalf("the service ended:\n%s", log)
-		case <-time.After(20*time.Millisecond + time.Since(began)/50):
+	p.built = make(chan struct{})
+	go func() {
+		defer close(p.built)
+		for began := time.Now(); !p.isBuilt(b.Context()); {
+			select {
+			case <-ended:
+				p.startErr = fmt.Errorf("the service ended:\n%s", log)
+				return
+			case <-time.After(20*time.Millisecond + time.Since(began)/50):
+			}
 		}
-		if _, err := p.try(b.Context(), "/readyz", ""); err == nil && !strings.Contains(p.call(b, "/v1/status", ""), `"kind":"building"`) {
-			return p
-		}
+		p.startCost, p.startPeak = p.processor(b), p.peakMemory(b)
+	}()
+	return p
+}
+
+func (p *servingProcess) isBuilt(ctx context.Context) bool {
+	if _, err := p.try(ctx, "/readyz", ""); err != nil {
+		return false
 	}
+	status, err := p.try(ctx, "/v1/status", "")
+	return err == nil && !strings.Contains(status, `"kind":"building"`)
 }
 
 // awaitIdle waits until the service has done the work that follows a start, such as checking the ledger's files.
@@ -130,7 +163,8 @@ func (p *servingProcess) processor(b *testing.B) time.Duration {
 	b.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 	if err != nil {
-		b.Fatal(err)
+		b.Error(err)
+		return 0
 	}
 	_, behind, _ := strings.Cut(string(text), ") ") // the name may hold anything
 	fields := strings.Fields(behind)
@@ -139,22 +173,15 @@ func (p *servingProcess) processor(b *testing.B) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond // Linux: USER_HZ is 100
 }
 
-// memory returns resident memory in MiB: now, and the most that it ever was.
-func (p *servingProcess) memory(b *testing.B) (now, peak float64) {
+// peakMemory returns the most resident memory that it ever had, in MiB; 0 once it has exited.
+func (p *servingProcess) peakMemory(b *testing.B) float64 {
 	b.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
-		b.Fatal(err)
+		b.Error(err)
 	}
-	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(line, ":")
-		kib, _ := strconv.ParseFloat(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 64)
-		switch name {
-		case "VmRSS":
-			now = kib / 1024
-		case "VmHWM":
-			peak = kib / 1024
-		}
-	}
-	return now, peak
+	_, value, _ := strings.Cut(string(text), "VmHWM:")
+	value, _, _ = strings.Cut(value, "kB")
+	kib, _ := strconv.ParseFloat(strings.TrimSpace(value), 64)
+	return kib / 1024
 }
