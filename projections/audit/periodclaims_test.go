@@ -262,6 +262,22 @@ func TestReportListsDeclinedRequests(t *testing.T) {
 	handIn(t, r.memory, period.Scope{From: r.tick()}).says(t, "Declined requests and kept guests (0)")
 }
 
+func TestReportSaysThatSparedGuestIsGone(t *testing.T) {
+	const gone = "The guest has been gone since"
+	r := newRecord(t)
+	r.policy("100-199")
+	f := file(t, r)
+	f.void()
+	f.tell(&request.Withdrawn{Header: f.header(), By: "bob", Reason: "in use"})
+	r.story("another guest", 106).done()
+	if h := handIn(t, r.memory, period.Scope{}); strings.Contains(h.text, gone) {
+		t.Errorf("before its destroy: got %+v", h.Declined)
+	}
+	r.story("destroyed after all", 105).done()
+	r.age()
+	handIn(t, r.memory, period.Scope{}).says(t, gone)
+}
+
 func TestReportListsFreezesThatLastedInThePeriod(t *testing.T) {
 	r := newRecord(t)
 	header := func() standing.Header { return standing.Header{At: r.tick()} }

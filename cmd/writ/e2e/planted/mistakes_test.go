@@ -365,6 +365,56 @@ var mistakes = []mistake{
 		test: "TestTokenIsNoClick",
 	},
 
+	// What the audit forgets to save memory.
+	{
+		is:   "audit forgets a request before its end",
+		cost: "a request whose end is recorded late makes a sound record look forged",
+		in:   "audit.forgetRequest", change: alwaysFalse("end", "Type"),
+		test: "TestVerifyFindsMistakesAboutForgottenRequests",
+	},
+	{
+		is:   "audit forgets a request with a wrong end",
+		cost: "the record calls a request expired whose op has destroyed a guest, and audits as sound",
+		in:   "audit.forgetRequest", change: alwaysFalse("expected"),
+		test: "TestVerifyFindsMistakesAboutForgottenRequests",
+	},
+	{
+		is:   "audit ignores events of a forgotten request",
+		cost: "a forged second end of an old request goes unreported",
+		in:   "audit.forgetRequest", change: skipped("ended", "request", "Stream"),
+		test: "TestVerifyFindsMistakesAboutForgottenRequests",
+	},
+	{
+		is:   "audit ignores events of a forgotten obstacle",
+		cost: "a forged reason for an old delay goes unreported",
+		in:   "audit.forgetRequest", change: skipped("ended", "stream"),
+		test: "TestVerifyFindsMistakesAboutForgottenRequests",
+	},
+	{
+		is:   "audit forgets whose stay it was",
+		cost: "a guest that was restored with its marks makes a sound record look forged",
+		in:   "audit.stay", change: alwaysFalse("found"),
+		test: "TestVerifyRemembersWhoseStayWasForgotten",
+	},
+	{
+		is:   "audit ignores events of a forgotten stay",
+		cost: "a forged event gives an old stay in the recycle bin to another guest",
+		in:   "audit.followsForgotten", change: alwaysTrue("isStay"),
+		test: "TestVerifyRemembersWhoseStayWasForgotten",
+	},
+	{
+		is:   "report forgets a guest without noting its end",
+		cost: "an auditor reads that a request was declined, but not that its guest was destroyed later",
+		in:   "period.noteGone", change: skipped("goneAt"),
+		test: "TestReportSaysThatSparedGuestIsGone",
+	},
+	{
+		is:   "audit forgets an unsound use of a standing order",
+		cost: "a tool has destroyed a guest that it didn't make, and the record audits as sound",
+		in:   "audit.forgetUse", change: alwaysFalse("sound"),
+		test: "TestVerifyFindsMistakesAboutForgottenUses",
+	},
+
 	// The laws.
 	{
 		is:   "freeze leaves no trace on the host",

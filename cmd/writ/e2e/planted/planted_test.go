@@ -1,4 +1,4 @@
-// Package planted checks whether the tests would catch dangerous mistakes. It has some forty of them. Each
+// Package planted checks whether the tests would catch dangerous mistakes. Each of them
 // would destroy data, falsify the record, or break a promise of the recycle bin.
 //
 //	WRIT_TEST_LEVEL=slow go test ./cmd/writ/e2e/planted                checks that each mistake can still be made
