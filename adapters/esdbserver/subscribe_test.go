@@ -18,6 +18,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdbserver"
 	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -377,5 +378,28 @@ func TestServerAcceptsKeepalivePings(t *testing.T) {
 	n.must(t, "s", noStream, event("T", "x"))
 	if got, want := s.words(1), "x"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestLiveSubscribersShareOneEncodingOfEachEvent(t *testing.T) {
+	live := esdbserver.LiveMessages()
+	message := func(p eventstore.Position, textualIDs bool) *streams.ReadResp {
+		m, err := live(t.Context(), eventstore.Recorded{Stream: "s", Type: "T", Position: p}, textualIDs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return m
+	}
+	first := message(1, false)
+	if second := message(1, false); second != first {
+		t.Error("the event was encoded twice")
+	}
+	if message(1, true) == first {
+		t.Error("a subscriber got ids in another subscriber's form")
+	}
+	for p := eventstore.Position(2); p < 2000; p++ {
+		if message(p, false) == first {
+			t.Fatalf("the event at %d has the message of the first one", p)
+		}
 	}
 }
