@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -14,12 +15,15 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signin"
+	"github.com/writ-pve/writ/projections"
 )
 
 // A PeopleList has the people of the current policy.
 type PeopleList struct {
 	People    []Person `json:"people" nullable:"false" doc:"Sorted by name."`
 	UsesKnown bool     `json:"uses_known" doc:"If false, the ledger couldn't be read to its end in time, and last_used is omitted for all keys. The next call continues."`
+
+	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
 
 // A Person is a person of the policy.
@@ -93,10 +97,14 @@ func (a *API) listPeople(ctx context.Context, _ *struct{}) (*peopleOutput, error
 	searching, cancel := context.WithTimeout(ctx, lastUsesTimeout)
 	defer cancel()
 	uses, err := a.cfg.LastUses(searching)
-	if err != nil && searching.Err() == nil {
+	behind, isBuilding := errors.AsType[*projections.BehindError](err)
+	if err != nil && !isBuilding && searching.Err() == nil {
 		a.Log.Warn("can't read when keys were last used", "err", err)
 	}
 	list, doc := PeopleList{People: []Person{}, UsesKnown: err == nil}, policy.Document()
+	if isBuilding {
+		list.Incomplete = []string{"The last uses are missing: " + behind.Error() + "."}
+	}
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		person := Person{Name: name, Roles: []string{}, Keys: []PersonKey{}}
 		for _, role := range slices.Sorted(maps.Keys(doc.Roles)) {

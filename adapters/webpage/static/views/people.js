@@ -9,12 +9,13 @@ const states = { valid: 'Can sign', revoked: 'Retired', expired: 'Expired', late
 export async function show(place, _params, context) {
   context.title('People');
   await context.follow(async () => {
-    const { people, uses_known: known } = await context.get('/v1/people');
+    const { people, uses_known: known, incomplete } = await context.get('/v1/people');
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, 'People and their keys'),
           element('p', { class: 'lead' },
-            people.length > 0 ? 'A key is used when it approves or signs in.' : 'The policy has no people yet.')),
+            people.length > 0 ? 'A key is used when it approves or signs in.' : 'The policy has no people yet.'),
+          incomplete && element('p', { class: 'lead' }, incomplete.join(' '))),
         people.map(person => element('section', { key: person.name }, element('h2', {}, person.name),
           element('p', { class: 'under' }, person.roles.length > 0 ? `Approves as ${listText(person.roles)}` : 'Holds no role'),
           element('ul', { class: 'list' }, person.keys.map(k => keyRow(k, known)))))),

@@ -70,7 +70,8 @@ func peopleText(w io.Writer, list httpapi.PeopleList, signInsKnown bool) {
 		}
 	}
 	_ = t.Flush()
-	if !list.UsesKnown {
+	console.PrintGaps(w, list.Incomplete)
+	if !list.UsesKnown && len(list.Incomplete) == 0 {
 		fmt.Fprintln(w, "The service hasn't read the whole ledger yet. For the last uses, run this again.")
 	}
 }
