@@ -41,8 +41,10 @@ func (g *Gateway) refuseAttachment(w http.ResponseWriter, r *http.Request, c cal
 // see that guest to detach the disk, so this tool may attach the disk elsewhere.
 func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.Call, a call.Attachment) bool {
 	all, err := g.readBin(r.Context())
-	isEmpty := err == nil && len(all) == 0
-	if isEmpty || a.Volume == "" || a.To == 0 {
+	// Most paths are folders and devices of the node. So while the recycle bin is unknown, those without a VMID pass.
+	isOtherPath := strings.HasPrefix(a.Volume, "/") && !numberInPath.MatchString(path.Clean(a.Volume))
+	mayBeBorrowed := len(all) > 0 || (err != nil && !isOtherPath)
+	if !mayBeBorrowed || a.Volume == "" || a.To == 0 {
 		return false
 	}
 	who, ok := g.identify(w, r, c)

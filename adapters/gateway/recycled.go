@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -15,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
@@ -47,13 +49,20 @@ func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
 	return guests
 }
 
+// ownStreamTime limits how long a call waits for its guest's stream. Some tools give up after 5 s.
+const ownStreamTime = 2 * time.Second
+
 // recycledGuest returns the guest with a VMID if it is in the recycle bin; otherwise nil.
 func (g *Gateway) recycledGuest(ctx context.Context, vmid int) *bin.Guest {
 	guests, err := g.readBin(ctx)
 	if !isBuilding(err) {
 		return guests[vmid]
 	}
-	x, err := g.cfg.Orders.Waiting(ctx, vmid) // its own stream needs no view
+	// Its own stream needs no view. Waiting also asks the host, because a restored ledger can have an earlier guest under that VMID.
+	// If either fails, the call passes as it does during an outage, and loses no data.
+	ctx, cancel := context.WithTimeout(eventstore.FailFast(ctx), ownStreamTime)
+	defer cancel()
+	x, err := g.cfg.Orders.Waiting(ctx, vmid)
 	if err != nil || x == nil || !x.InBin() {
 		return nil
 	}

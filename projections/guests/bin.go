@@ -80,6 +80,10 @@ func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ e
 
 func (b *Bin) update(ctx context.Context) error {
 	if b.guests == nil {
+		// A build doesn't fail during an outage, it only stops. But callers that wait for a build don't wait for an outage.
+		if _, err := b.ledger.Newest(ctx); err != nil {
+			return err
+		}
 		guests := make(map[int]*bin.Guest)
 		from, err := scan(ctx, b.view, func(r *row) {
 			if !r.Corrupt && r.Guest.InBin() {

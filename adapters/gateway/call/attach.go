@@ -103,8 +103,12 @@ func pathsIn(param, value string) (paths []string) {
 	return paths
 }
 
+// newCloudInit matches a cloud-init drive to be created, by its storage.
+var newCloudInit = regexp.MustCompile(`^[^/:]+:cloudinit$`)
+
 // isExistingDisk reports whether a drive names a volume or a path, and not a new disk or an ISO image.
 func isExistingDisk(volume string) bool {
 	isVolumeOrPath := strings.ContainsAny(volume, ":/")
-	return isVolumeOrPath && !newDisk.MatchString(volume) && !strings.Contains(volume, ":iso/")
+	isNew := newDisk.MatchString(volume) || newCloudInit.MatchString(volume)
+	return isVolumeOrPath && !isNew && !strings.Contains(volume, ":iso/")
 }

@@ -3,11 +3,13 @@ package apiclient
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 const (
@@ -46,7 +48,8 @@ func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
 	if in.until.IsZero() {
 		in.until = began.Add(insistFor)
 		if !in.console.JSON {
-			fmt.Fprintf(in.console.Err, "Warning: %s.\nThe service can't confirm it now. Trying again for up to a minute.\n", in.warning)
+			fmt.Fprintf(in.console.Err, "Warning: %s.\nThe service can't confirm it now: %s.\nTrying again for up to a minute.\n",
+				in.warning, console.Safe(console.Plain(strings.TrimPrefix(p.Detail, request.WarnNotSafe("")))))
 		}
 	}
 	return time.Until(in.until) > insistPause+time.Since(began) && clock.System{}.Wait(ctx, insistPause) == nil

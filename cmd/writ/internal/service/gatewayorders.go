@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -64,6 +66,10 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 			return false
 		}
 		all, err := recycled(ctx)
+		if errors.As(err, new(*projections.BehindError)) {
+			waits, err := desk.Waiting(ctx, vmid) // its own stream needs no view
+			return err != nil || waits != nil
+		}
 		return err != nil || all[vmid] != nil
 	}
 	return gateway.New(gateway.Config{

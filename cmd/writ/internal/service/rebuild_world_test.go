@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,11 +17,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -81,7 +86,8 @@ func askDuringBuild(w *servicetest.World, view, method, url, body string) (statu
 	data, err := io.ReadAll(answer.Body)
 	sitetest.NoError(t, err)
 	status, text = answer.StatusCode, string(data)
-	isHeldUp := status >= http.StatusInternalServerError || strings.Contains(text, `"caught_up":false`)
+	isHeldUp := status >= http.StatusInternalServerError || strings.Contains(text, `"caught_up":false`) ||
+		strings.Contains(text, `"uses_known":false`)
 	if took := time.Since(began); took > 5*time.Second || (isHeldUp && !namesBuild(text, view)) {
 		t.Errorf("%s %s: got %d after %s: %.400s", method, r.URL.RequestURI(), status, took, text)
 	}
@@ -233,6 +239,7 @@ func TestGatewayGuardsRecycleBinWhileItsViewIsBuilt(t *testing.T) {
 		}
 		for range 2 { // also after a read of the recycle bin has failed
 			want(`"guests"`, "PUT", other+"/config", "scsi1="+disk.VolID)
+			want(`"guests"`, "PUT", other+"/config", "scsi1=/dev/local-lvm/vm-9999-pvc-data")
 			want(`"guests"`, "POST", "/nodes/pve1/startall", "force=1")
 		}
 		want("does not exist", "GET", removed+"/config")
@@ -240,9 +247,93 @@ func TestGatewayGuardsRecycleBinWhileItsViewIsBuilt(t *testing.T) {
 		want("200 OK", "GET", "/cluster/resources")
 		want("200 OK", "GET", other+"/config")
 		want("200 OK", "PUT", other+"/config", "memory=1024")
+		want("200 OK", "PUT", other+"/config", "ide2=local-lvm:cloudinit")
+		want("200 OK", "PUT", other+"/config", "scsi7=/dev/disk/by-id/ata-archive")
 		want("200 OK", "POST", other+"/status/start")
 		release()
 		synctest.Wait()
 		want("200 OK", "PUT", other+"/config", "scsi1="+disk.VolID) // the tool that has removed its guest may
 	})
+}
+
+func TestPersonCanTakeBackProtectionWhileRecycleBinIsUnknown(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		restartWithout(w, "guests", nil)
+		w.Sim.AddUser("alice@pve", "correct horse")
+		w.Sim.Grant("/", "alice@pve", "Administrator", true)
+		var session struct{ Ticket, CSRFPreventionToken string }
+		signedIn := w.Call(w.Gateway, "POST", "/access/ticket", "username=alice@pve", "password=correct horse")
+		sitetest.NoError(t, json.Unmarshal(signedIn.Data, &session))
+		for _, form := range []string{"protection=1", "protection=0"} {
+			r, err := http.NewRequestWithContext(t.Context(), "PUT", w.Gateway+"/api2/json/nodes/pve1/qemu/911/config", strings.NewReader(form))
+			sitetest.NoError(t, err)
+			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			r.Header.Set("X-Requested-With", "XMLHttpRequest")
+			r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(session.Ticket))
+			r.Header.Set("Csrfpreventiontoken", session.CSRFPreventionToken)
+			if a := w.Send(r); a.Status != "200 OK" {
+				t.Errorf("%s: got %s", form, a.Status)
+			}
+		}
+	})
+}
+
+// An unreachableStore doesn't answer where its ledger ends, once it is told so.
+type unreachableStore struct {
+	eventstore.Store
+
+	isDown *atomic.Bool
+}
+
+func (s unreachableStore) Newest(ctx context.Context) (eventstore.Position, error) {
+	if s.isDown.Load() {
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}
+	return s.Store.Newest(ctx)
+}
+
+// The ledger's database may be one of the guests.
+func TestBulkStartPassesIfOutageStopsBuild(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w, isDown := servicetest.NewRecyclingWorld(t), new(atomic.Bool)
+		restartWithout(w, "guests", func(s eventstore.Store) eventstore.Store { return unreachableStore{s, isDown} })
+		clocktest.Pass(10 * time.Second)
+		isDown.Store(true)
+		defer isDown.Store(false)
+		if a := w.Call(w.Gateway, "POST", "/nodes/pve1/startall", "force=1"); a.Status != "200 OK" {
+			t.Errorf("got %s", a.Status)
+		}
+	})
+}
+
+func TestKeepDuringBuildWorksOrNamesTheView(t *testing.T) {
+	for _, c := range []struct {
+		view, guests string
+		keeps        bool
+	}{
+		{"guests", "105", true},
+		{"requests", "105 911", true},
+		{"guests", "target", false},
+		{"guests", "100", false},
+		{"recoveryqueue", "100", false}, // which doesn't wait, so its ops in flight count
+	} {
+		t.Run(c.view+"/"+c.guests, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := servicetest.NewRecyclingWorld(t)
+				w.Remove(105)
+				w.Remove(911)
+				restartWithout(w, c.view, nil)
+				code, out := writtest.Run(t, func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") },
+					append([]string{"keep", "--url", w.Service.URL}, strings.Fields(c.guests)...)...)
+				isKept := len(sitetest.LoadWait(t, w.Service.Store, 105).Keeps) > 0
+				warning, end, _ := strings.Cut(out, "Trying again")
+				explains := strings.Contains(warning, `"`+c.view+`"`) && strings.Contains(end, request.NotSafe)
+				if isKept != c.keeps || (code == 0) != c.keeps || explains == c.keeps {
+					t.Errorf("the guest is kept: %t; got %d and\n%s", isKept, code, out)
+				}
+			})
+		})
+	}
 }

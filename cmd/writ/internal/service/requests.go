@@ -85,7 +85,11 @@ func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order
 // unfinished lists the open calls, and then the ops in flight, so that it can't miss a call that becomes an op.
 func (s *Service) unfinished(ctx context.Context) ([]op.Nonce, error) {
 	calls, err := s.openCalls(ctx, clock.System{}.Now())
-	nonces, unread := recoveryqueue.InFlight(s.Store, s.views.inFlight)(ctx)
+	var nonces []op.Nonce
+	unread := s.views.inFlight.CheckBuilt(ctx) // InFlight would wait for the whole build
+	if unread == nil {
+		nonces, unread = recoveryqueue.InFlight(s.Store, s.views.inFlight)(ctx)
+	}
 	for _, call := range calls {
 		nonces = append(nonces, call.Nonce)
 	}

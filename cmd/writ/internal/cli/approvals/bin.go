@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -199,11 +201,28 @@ func (f *guestFlags) open(ctx context.Context, service apiclient.Flags, args []s
 // findWaiting prefers the guests that wait, in the recycle bin or outside.
 // A guest's successor often has its name, and the host may be down.
 func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Guest, error) {
-	waiting, err := listWaiting(ctx, c)
+	waiting, err := listWaitingFor(ctx, c, name)
 	if err != nil {
 		return op.Guest{}, err
 	}
 	return findAmong(ctx, c, waiting, name)
+}
+
+// listWaitingFor is listWaiting for a search. The host also knows which guest has a VMID, so VMIDs needn't wait for lists whose
+// views are being built.
+func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) ([]writfile.NamedGuest, error) {
+	names = expandVMIDLists(names, nil)
+	if areVMIDs := strings.Trim(strings.Join(names, ""), "0123456789") == ""; areVMIDs {
+		brief, cancel := context.WithTimeout(apiclient.Once(ctx), 5*time.Second)
+		defer cancel()
+		if waiting, err := listWaiting(brief, c); err == nil {
+			return waiting, nil
+		}
+		if _, err := c.FindGuests(brief, names...); err == nil {
+			return nil, nil
+		}
+	}
+	return listWaiting(ctx, c)
 }
 
 func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGuest, error) {

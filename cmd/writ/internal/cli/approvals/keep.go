@@ -68,7 +68,7 @@ Exit codes:
 			if err != nil {
 				return warnIfUnavailable(err)
 			}
-			return a.keep(ctx, c, g, reason)
+			return warnIfUnavailable(a.keep(ctx, c, g, reason))
 		},
 	}
 	f.Register(cmd)

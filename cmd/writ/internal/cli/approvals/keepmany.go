@@ -133,7 +133,7 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 }
 
 func findAllWaiting(ctx context.Context, c *apiclient.Client, names []string) (guests []keepTarget, _ error) {
-	waiting, err := listWaiting(ctx, c)
+	waiting, err := listWaitingFor(ctx, c, names...)
 	if err != nil {
 		return nil, err
 	}
