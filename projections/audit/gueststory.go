@@ -231,7 +231,8 @@ func (s *GuestStory) markMissing(f *GuestFact, sign string) {
 	s.end(f, FateMissing, words)
 }
 
-func (s *GuestStory) name() string { return cmp.Or(s.id.Name, fmt.Sprint("Guest ", s.VMID)) }
+// name also works for a story that was decoded from JSON, and so has no id.
+func (s *GuestStory) name() string { return cmp.Or(s.id.Name, s.Name, fmt.Sprint("Guest ", s.VMID)) }
 
 func (s *GuestStory) finish(restores []time.Time) {
 	slices.SortStableFunc(s.Entries, func(a, b StoryEntry) int { return a.At.Compare(b.At) })

@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -114,5 +115,26 @@ func TestStoryDoubtsAChangeUnderAnUnexplainedName(t *testing.T) {
 		if got := outlineOf(record); got != want {
 			t.Errorf("%s: got %s, want %s", steps, got, want)
 		}
+	}
+}
+
+// The command gets the service's stories as JSON.
+func TestStoriesReadTheSameAfterJSON(t *testing.T) {
+	r := newRecord(t)
+	r.policy("100-199")
+	r.story("one", 105).done()
+	r.story("another with its name", 106).done()
+	record := audit.NewGuestRecord("web-3")
+	if err := record.Read(t.Context(), audit.NewStoreReader(r.memory)); err != nil {
+		t.Fatal(err)
+	}
+	told := record.Stories()
+	var received []*audit.GuestStory
+	var got, want strings.Builder
+	data, err := op.Marshal(told)
+	err = errors.Join(err, op.Unmarshal(data, &received))
+	err = errors.Join(err, audit.WriteNewestStories(&want, "web-3", told, 2), audit.WriteNewestStories(&got, "web-3", received, 2))
+	if err != nil || len(told) != 2 || got.String() != want.String() {
+		t.Errorf("got %v and\n%swant two stories:\n%s", err, &got, &want)
 	}
 }
