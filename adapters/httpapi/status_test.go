@@ -7,14 +7,19 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/viewtest"
 )
 
 func TestStatusShowsWhatCallerMaySee(t *testing.T) {
@@ -80,4 +85,32 @@ func TestListsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
 		}
 	}
 	wantStatus(t, s.do(get("/v1/requests?state=open")), 503)
+}
+
+// slowOrders have one spent nonce, whose status takes a minute to read.
+type slowOrders struct{}
+
+func (slowOrders) List(context.Context, eventstore.Position, int) (appliedkeys.Page, error) {
+	spent := appliedkeys.Entry{Nonce: viewtest.Nonce(1), State: op.StateSucceeded}
+	return appliedkeys.Page{Entries: []appliedkeys.Entry{spent}, Lag: projections.Lag{CaughtUp: true}}, nil
+}
+
+func (slowOrders) Status(ctx context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
+	clocktest.Pass(time.Minute)
+	return request.Status{Nonce: n, Phase: request.PhaseEnded}, ctx.Err()
+}
+
+// An auditor's answer must not depend on the speed of the machine.
+func TestListsOfReplayedLedgerWaitForEveryStatus(t *testing.T) {
+	for _, replayed := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSite(t, func(c *httpapi.Config) {
+				c.Ops.Applied, c.Ops.Orders, c.Ops.Replayed = slowOrders{}, slowOrders{}, replayed
+				c.Requests = emptyDesk{c.Requests} // which has no statuses of its own
+			})
+			if body := s.do(get("/v1/applied")).Body.String(); strings.Contains(body, route.LacksStatus) == replayed {
+				t.Errorf("replayed %t: got %s", replayed, body)
+			}
+		})
+	}
 }

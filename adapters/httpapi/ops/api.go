@@ -31,6 +31,8 @@ type Config struct {
 	Status Status
 	// Orders adds the status of its order to an op.
 	Orders Orders
+	// Replayed says that the ledger is a copy, which can't be down. Lists then wait for every status, however long it takes.
+	Replayed bool
 	// Changes lists the changes that passed the gateway; nil disables the list.
 	Changes Changes
 	// GuestRecord returns what the ledger has about the guests with a name or VMID; their stories need it, or FindGuests.

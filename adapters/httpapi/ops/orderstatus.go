@@ -40,8 +40,11 @@ type storedOrders interface {
 // statusesOf returns the statuses for the rows of a page. While the ledger is down, they are nil, so that the list still works.
 func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Status {
 	const readers = 8 // a database's round trips would add up
-	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
-	defer cancel()
+	if !a.Replayed {
+		brief, cancel := context.WithTimeout(ctx, route.BriefRead)
+		defer cancel()
+		ctx = brief
+	}
 	all := make([]*request.Status, len(nonces))
 	var stored map[op.Nonce]request.Ended
 	if orders, ok := a.Orders.(storedOrders); ok {

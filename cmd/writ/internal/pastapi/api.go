@@ -116,7 +116,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Engine: idle, Ledger: l.store, StoreName: storeName, Queue: recoveryqueue.New(inFlight.data), QueueLag: inFlight.Lag,
 		Callers: route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},
 		Ops: ops.Config{
-			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner),
+			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner), Replayed: true,
 			Changes: changefiles.At(l.dir), RecordsChanges: true, FindGuests: storyview.Reader(stories.Runner),
 		},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
