@@ -58,6 +58,14 @@ func TestReportCountsWaitingGuestsAndNamesMissingChanges(t *testing.T) {
 	}
 }
 
+func TestAuditWhyRejectsOverlongNameWithoutReadingTheLedger(t *testing.T) {
+	missing := filepath.Join(t.TempDir(), "export")
+	code, said := writtest.Run(t, Commands, "audit", "why", strings.Repeat("x", 100_000), "--export", missing)
+	if code != 1 || strings.Contains(said, missing) || len(said) > 400 {
+		t.Errorf("got %d and %.500s", code, said)
+	}
+}
+
 func TestMessagesDoNotRepeatLongInput(t *testing.T) {
 	for input, most := range map[string]int{strings.Repeat("x", 120_000): 400, strings.Repeat("x ", 60_000): 2200} {
 		for _, command := range []string{"changes --from", "--json audit report --from", "audit verify --export"} {

@@ -124,11 +124,14 @@ func search[T any](
 	return found, errors.Join(err, src.close())
 }
 
+// maxSearched is far longer than any id or name. It spares a search that takes minutes on an old ledger.
+const maxSearched = 1000
+
 // findStory tries a word as an id first, and then as a guest: a name or VMID can look like an id.
 func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAnswer, err error) {
 	unknown := fmt.Errorf("%q is not a nonce or a prefix of one with at least %d digits, "+
 		"and nothing on record is about a guest with that whole name or VMID", given, audit.MinPrefix)
-	if strings.TrimSpace(given) == "" {
+	if strings.TrimSpace(given) == "" || len(given) > maxSearched {
 		return s, unknown
 	}
 	if apiclient.IsID(given) {
