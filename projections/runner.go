@@ -16,9 +16,11 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
+// maxBatch limits how many notices are committed together. The rows of a reused VMID change again and again, so a large batch lets a
+// build write and read them less often. Tests lower it.
+var maxBatch = 4096
+
 const (
-	// maxBatch limits how many notices are committed together.
-	maxBatch = 512
 	// readAhead limits how many notices are buffered.
 	readAhead = 128
 	// progressEvery is the number of events between progress logs during a build.
