@@ -21,9 +21,9 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 		return false
 	}
 	all, err := g.readBin(r.Context())
-	if isBuilding(err) { // but not during an outage, when this call may start the ledger's database
+	if isBuilding(err) { // during an outage the call passes, because it may start the ledger's database
 		if _, ok := g.identify(w, r, c); ok {
-			replyNotDone(w, c, "writ can't leave out the guests in the recycle bin yet, so wait, or start each guest by itself", err)
+			replyNotDone(w, c, "Bulk Start needs the list of removed guests, so try again later, or start guests one at a time", err)
 		}
 		return true
 	}

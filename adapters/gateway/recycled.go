@@ -58,7 +58,7 @@ func (g *Gateway) recycledGuest(ctx context.Context, vmid int) *bin.Guest {
 	if !isBuilding(err) {
 		return guests[vmid]
 	}
-	// Its own stream needs no view. Waiting also asks the host, because a restored ledger can have an earlier guest under that VMID.
+	// The guest's stream needs no view. Waiting also asks the host, because a restored ledger can have an earlier guest under that VMID.
 	// If either fails, the call passes as it does during an outage, and loses no data.
 	ctx, cancel := context.WithTimeout(eventstore.FailFast(ctx), ownStreamTime)
 	defer cancel()

@@ -72,7 +72,9 @@ func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ e
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateTime) // others share the result
 	defer cancel()
 	b.failed = b.update(ctx)
-	if _, isBuilding := errors.AsType[*projections.BehindError](b.failed); b.failed != nil && !isBuilding { // the view limits that wait
+	// A build needs no pause, because the view itself limits how long callers wait.
+	_, isBuilding := errors.AsType[*projections.BehindError](b.failed)
+	if b.failed != nil && !isBuilding {
 		b.tryAt = b.now().Add(updatePause)
 	}
 	return b.guests, true, b.failed
@@ -80,7 +82,7 @@ func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ e
 
 func (b *Bin) update(ctx context.Context) error {
 	if b.guests == nil {
-		// A build doesn't fail during an outage, it only stops. But callers that wait for a build don't wait for an outage.
+		// An outage stalls a build without an error. Callers treat the two differently, so check the ledger first.
 		if _, err := b.ledger.Newest(ctx); err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		}
 		all, err := recycled(ctx)
 		if errors.As(err, new(*projections.BehindError)) {
-			waits, err := desk.Waiting(ctx, vmid) // its own stream needs no view
+			waits, err := desk.Waiting(ctx, vmid) // the guest's stream needs no view
 			return err != nil || waits != nil
 		}
 		return err != nil || all[vmid] != nil

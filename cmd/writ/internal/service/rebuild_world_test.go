@@ -279,7 +279,7 @@ func TestPersonCanTakeBackProtectionWhileRecycleBinIsUnknown(t *testing.T) {
 	})
 }
 
-// An unreachableStore doesn't answer where its ledger ends, once it is told so.
+// An unreachableStore hangs in Newest while isDown is set.
 type unreachableStore struct {
 	eventstore.Store
 

@@ -212,14 +212,15 @@ func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Gues
 // views are being built.
 func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) ([]writfile.NamedGuest, error) {
 	names = expandVMIDLists(names, nil)
-	if areVMIDs := strings.Trim(strings.Join(names, ""), "0123456789") == ""; areVMIDs {
+	areVMIDs := strings.Trim(strings.Join(names, ""), "0123456789") == ""
+	if areVMIDs {
 		brief, cancel := context.WithTimeout(apiclient.Once(ctx), 5*time.Second)
 		defer cancel()
 		if waiting, err := listWaiting(brief, c); err == nil {
 			return waiting, nil
 		}
 		if _, err := c.FindGuests(brief, names...); err == nil {
-			return nil, nil
+			return nil, nil // findAmong then finds them on the host
 		}
 	}
 	return listWaiting(ctx, c)
