@@ -216,6 +216,9 @@ func (r *Runner) Lag() Lag {
 	return r.progress.lag
 }
 
+// Filter selects the events that the view reads. It doesn't lag behind any others.
+func (r *Runner) Filter() eventstore.Filter { return r.projection.Filter() }
+
 // WaitFor waits until the view holds everything up to a position, which must be that
 // of an event that passes the projection's filter: progress beyond such events isn't
 // always known. It fails if ctx or Run ends first; it may be called before Run.

@@ -31,9 +31,7 @@ func (s *store) Append(
 	s.m.appends.WithLabelValues(outcome(err)).Observe(ended.Sub(began).Seconds())
 	// An append with an unknown outcome is retried. Count it once, when its result is definite.
 	if err == nil {
-		if strings.HasPrefix(string(stream), op.StreamPrefix) {
-			s.m.newest.advance(done.Position, ended)
-		}
+		s.m.newest.advance(appended{stream, done.Position, ended})
 		for _, e := range events {
 			s.m.count(e.Type, e.Data)
 		}
@@ -100,24 +98,38 @@ func (m *Metrics) count(typ string, data []byte) {
 	}
 }
 
-// newest is the newest op event that this process has recorded.
+// newest holds the newest event that this process has recorded in each category of streams, such as op.
 type newest struct {
-	mu       sync.Mutex // guards the fields below
+	mu         sync.Mutex // guards byCategory
+	byCategory map[string]appended
+}
+
+type appended struct {
+	stream   eventstore.StreamID
 	position eventstore.Position
 	at       time.Time
 }
 
 // advance accepts appends in any order, because they complete concurrently.
-func (n *newest) advance(p eventstore.Position, at time.Time) {
+func (n *newest) advance(e appended) {
+	category, _, _ := strings.Cut(string(e.stream), "-")
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if p > n.position || n.at.IsZero() {
-		n.position, n.at = p, at
+	if n.byCategory == nil {
+		n.byCategory = make(map[string]appended)
+	}
+	if e.position >= n.byCategory[category].position {
+		n.byCategory[category] = e
 	}
 }
 
-func (n *newest) get() (eventstore.Position, time.Time) {
+func (n *newest) in(streams eventstore.Filter) (last appended) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.position, n.at
+	for _, e := range n.byCategory {
+		if streams.Passes(e.stream) && e.position >= last.position {
+			last = e
+		}
+	}
+	return last
 }

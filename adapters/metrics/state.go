@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
@@ -50,6 +51,8 @@ type Sources struct {
 	Syncs func() (count uint64, within map[float64]uint64, sum float64)
 	// Views returns the progress of each view, by name.
 	Views map[string]func() projections.Lag
+	// ViewFilters has the streams that each view reads. The default is those of ops.
+	ViewFilters map[string]eventstore.Filter
 }
 
 // Watch adds the gauges for the service's state. Call it at most once.
@@ -106,7 +109,7 @@ var (
 	descViewCaughtUp = desc("writ_view_caught_up", "1 if the view has caught up with the ledger.", "view")
 	descViewLag      = desc(
 		"writ_view_lag_seconds",
-		"How far the view's newest event lags behind the newest event that this process has recorded.", "view",
+		"How far the view's newest event lags behind the newest event that this process has recorded for it.", "view",
 	)
 	descBuilding = desc("writ_view_building_position",
 		"The position that a view has reached while it is being built; compare with writ_ledger_position.", "view")
@@ -133,8 +136,7 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 	gauge(descHalted, boolean(s.Engine.Suspended() != nil))
 	s.collectQueue(now, gauge)
 	s.collectUndecided(now, gauge)
-	position, at := s.m.newest.get()
-	gauge(descPosition, float64(position))
+	gauge(descPosition, float64(s.m.newest.in(projections.OpStreams()).position))
 	if s.DiskSpace != nil {
 		if free, total, err := s.DiskSpace(); err == nil {
 			gauge(descFree, float64(free))
@@ -165,13 +167,17 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 		if !l.CaughtUp && l.Err == nil {
 			gauge(descBuilding, float64(applied), name)
 		}
+		streams, known := s.ViewFilters[name]
+		if !known {
+			streams = projections.OpStreams()
+		}
 		behind := time.Duration(0)
-		if !at.IsZero() && applied < position {
+		if last := s.m.newest.in(streams); applied < last.position {
 			since := l.RecordedAt
 			if since.IsZero() {
 				since = s.m.began // the view has applied nothing since the start
 			}
-			behind = max(0, at.Sub(since))
+			behind = max(0, last.at.Sub(since))
 		}
 		gauge(descViewLag, behind.Seconds(), name)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/writ-pve/writ/adapters/metrics"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
 )
@@ -25,13 +26,13 @@ func (m metricSources) register() {
 			return uint64(space.Kept()), err
 		}
 	}
-	views := make(map[string]func() projections.Lag)
+	views, filters := make(map[string]func() projections.Lag), make(map[string]eventstore.Filter)
 	for name, v := range s.views.byName() {
-		views[name] = v.Lag
+		views[name], filters[name] = v.Lag, v.Filter()
 	}
 	s.metrics.Watch(metrics.Sources{
 		Engine: s.Engine, Queue: s.views.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
-		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attentionWithoutHost,
+		HostUsers: s.userConfig.lastSize, Views: views, ViewFilters: filters, Attention: s.attentionWithoutHost,
 		OpenRequests: s.Desk.ListOpen, Bin: m.bin, Certificates: m.certificates,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
