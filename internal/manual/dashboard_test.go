@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +16,18 @@ import (
 type panel struct {
 	Title   string
 	Type    string
-	Targets []struct{ Expr string }
+	Targets []struct {
+		Expr    string
+		Instant bool
+	}
+	FieldConfig struct {
+		Defaults struct{ Thresholds struct{ Steps []step } }
+	}
+}
+
+type step struct {
+	Color string
+	Value int
 }
 
 func readPanels(t *testing.T) []panel {
@@ -59,11 +71,51 @@ func TestDashboardCountsEachLedgerOnce(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("the dashboard lacks the panels %v", want)
 	}
+	runQueries(t, promtool, test.String())
+}
+
+func runQueries(t *testing.T, promtool, test string) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "test.yaml")
-	if err := os.WriteFile(file, []byte(test.String()), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(test), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command(promtool, "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+// A range query would keep a dead service's last value, and Grafana shows "No data" in the base colour.
+func TestDashboardTilesAreNotGreenWithoutData(t *testing.T) {
+	t.Chdir(docs)
+	for _, p := range readPanels(t) {
+		steps := p.FieldConfig.Defaults.Thresholds.Steps
+		if p.Type == "stat" && (!p.Targets[0].Instant || len(steps) == 0 || steps[0].Color == "green") {
+			t.Errorf("got %+v, want an instant query, and another base colour than green", p)
+		}
+	}
+}
+
+func TestDashboardBeginsWithWhatIsWrong(t *testing.T) {
+	t.Chdir(docs)
+	slowtest.OnlyInCI(t)
+	promtool := slowtest.Program(t, "promtool")
+	// One minute each: all is well, a bypass, a dead service, and no target at all.
+	test := `tests:
+- interval: 1m
+  input_series:
+  - {series: 'up{job="writ",instance="a"}', values: '1 1 0 stale'}
+  - {series: 'writ_attention_entries{job="writ",instance="a",kind="bypassed"}', values: '0 1 stale'}
+  - {series: 'writ_attention_entries{job="writ",instance="a",kind="building"}', values: '1 1 stale'}
+  promql_expr_test:
+`
+	for i, colours := range []string{"green green red red", "green red", "green red"} {
+		p := readPanels(t)[1+i]
+		query, steps := strings.NewReplacer("$job", "writ", "$instance", ".*").Replace(p.Targets[0].Expr), p.FieldConfig.Defaults.Thresholds.Steps
+		for minute, colour := range strings.Fields(colours) {
+			value := steps[slices.IndexFunc(steps, func(s step) bool { return s.Color == colour })].Value
+			test += fmt.Sprintf("  - {expr: '%s', eval_time: %dm, exp_samples: [{value: %d}]}\n", query, minute, value)
+		}
+	}
+	runQueries(t, promtool, test)
 }
