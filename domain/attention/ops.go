@@ -22,6 +22,18 @@ func OfUnknownOutcome(o Op) Entry {
 	}
 }
 
+// OfUnchecked counts the ops that a crash or restart has left in flight, and whose state recovery doesn't know yet.
+func OfUnchecked(ops int) []Entry {
+	if ops == 0 {
+		return nil
+	}
+	return []Entry{{
+		Kind: Unknown, Subject: "interrupted operations", View: "ops", Notify: Elsewhere, NeedsHost: true,
+		Text:   "Recovery is still checking " + count(ops, "interrupted operation", "interrupted operations"),
+		Remedy: "Wait a moment, or see writ recovery ls",
+	}}
+}
+
 // OfCorruptOp is the entry of an op in flight whose record can't be read.
 func OfCorruptOp(o Op) Entry {
 	e := OfUnknownOutcome(o)

@@ -40,6 +40,7 @@ type recovery struct {
 	fences      map[op.Nonce]standingFence
 	holds       map[op.Nonce]int    // jobs that hold an op
 	progress    map[op.Nonce]string // what ops wait for
+	unchecked   map[op.Nonce]bool   // see [Engine.Unchecked]
 	preempting  map[op.Nonce]int    // resolutions that wait for an op
 	preemptible map[op.Nonce][]*recoveryJob
 }
@@ -63,6 +64,7 @@ func newRecovery(e *Engine) *recovery {
 		fences:        make(map[op.Nonce]standingFence),
 		holds:         make(map[op.Nonce]int),
 		progress:      make(map[op.Nonce]string),
+		unchecked:     make(map[op.Nonce]bool),
 		preempting:    make(map[op.Nonce]int),
 		preemptible:   make(map[op.Nonce][]*recoveryJob),
 	}
@@ -281,6 +283,14 @@ func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 	r.parked[n] = parked
 }
 
+// Unchecked returns the ops that were in flight when this instance took over, and that recovery is still checking for the first time.
+// That check ends with an outcome, with [Engine.Unresolved], or when the host shows that the op's task is running.
+func (e *Engine) Unchecked() map[op.Nonce]bool {
+	e.recovery.mu.Lock()
+	defer e.recovery.mu.Unlock()
+	return maps.Clone(e.recovery.unchecked)
+}
+
 // waiting tells people what ops wait for: those that recovery works on, those about which the host doesn't
 // answer, and those whose fence stands.
 func (r *recovery) waiting() map[op.Nonce]string {
@@ -309,6 +319,9 @@ func (r *recovery) noteProgress(j *job.Job, cmd job.Command, unanswered bool) bo
 	n := j.Op().Nonce
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if j.TaskIsActive() {
+		delete(r.unchecked, n)
+	}
 	switch {
 	case what == "":
 	case !j.Recovering() && !unanswered:

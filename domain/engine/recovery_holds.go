@@ -46,6 +46,7 @@ func (r *recovery) release(n op.Nonce) {
 	if r.holds[n] <= 0 {
 		delete(r.holds, n)
 		delete(r.progress, n)
+		delete(r.unchecked, n)
 	}
 }
 
@@ -65,6 +66,9 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 	r.holds[n]++
 	if r.holds[n] == 1 {
 		r.progress[n] = "its record is being read"
+		if first {
+			r.unchecked[n] = true
+		}
 	}
 	return true
 }

@@ -18,6 +18,7 @@ import (
 type taskState struct {
 	upid        string    // from the answer to the launch, or found by recovery
 	beganAt     time.Time // by its node's clock
+	active      bool      // at the host's last answer
 	ended       bool
 	forgotten   bool // the host no longer knows it
 	childMayRun bool // a process that it started may still be running
@@ -95,11 +96,14 @@ func (j *Job) MayStillAct() bool {
 	return false
 }
 
+// TaskIsActive reports whether the host has last said that the attempt's task is running.
+func (j *Job) TaskIsActive() bool { return j.task.active }
+
 func (j *Job) onTask(now time.Time, in TaskAsked) Command {
 	if in.Err != nil {
 		return j.askAgain("the host could not be asked about the task", in.Err, j.askTask())
 	}
-	j.task.beganAt = in.Task.Began
+	j.task.beganAt, j.task.active = in.Task.Began, in.Task.Phase == host.TaskActive
 	switch in.Task.Phase {
 	case host.TaskActive:
 		return j.pause(j.timing.Poll, j.timing.PollMax, j.askTask())

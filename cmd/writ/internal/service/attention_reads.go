@@ -48,8 +48,15 @@ func (l look) ops(ctx context.Context) (all []attention.Entry, _ error) {
 	if l.askHost {
 		read = l.service.api.Recovery
 	}
+	isUnchecked := l.service.Engine.Unchecked() // first, so that an op whose check ends meanwhile is in one of the two lists
 	queue, err := read(ctx)
-	return recoveryEntries(queue), err
+	unchecked := 0
+	for _, item := range queue.Ops {
+		if isUnchecked[op.Nonce(item.Nonce)] && !item.Indeterminate && item.Corrupt == "" {
+			unchecked++
+		}
+	}
+	return append(recoveryEntries(queue), attention.OfUnchecked(unchecked)...), err
 }
 
 func recoveryEntries(queue ops.Recovery) (all []attention.Entry) {
