@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/internal/httptransport"
 )
 
 // sendTime limits one try.
@@ -39,7 +40,7 @@ func newPoster(address string, secure TLS) (*poster, error) {
 		return nil, errUnencrypted
 	}
 	h := &handshaker{TLS: secure}
-	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck // it is one, by its documentation
+	transport := httptransport.New()
 	transport.TLSClientConfig = h.config()
 	transport.IdleConnTimeout = 5 * time.Second // Fluent Bit closes idle connections after 10 s, and logs that as an error
 	return &poster{address: u, tls: h, client: &http.Client{

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/writ-pve/writ/internal/httptransport"
 )
 
 const (
@@ -149,7 +151,7 @@ func (a *admission) OnEnd(s sdktrace.ReadOnlySpan) {
 
 // newClient returns an HTTP client for the collector.
 func newClient(c Config, d *delivery) (*http.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck // it is one, by its documentation
+	transport := httptransport.New()
 	transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	if len(c.CAPEM) > 0 {
 		transport.TLSClientConfig.RootCAs = x509.NewCertPool()

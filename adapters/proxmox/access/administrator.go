@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/internal/httptransport"
 )
 
 // This file changes a host's users, roles and rights during writ's setup, with a person's credential. The
@@ -38,7 +39,7 @@ var (
 const timeout = 45 * time.Second
 
 func connect(base string, conf *tls.Config) *Administrator {
-	dial := http.DefaultTransport.(*http.Transport).DialContext //nolint:errcheck // it is one, by its documentation
+	dial := httptransport.New().DialContext
 	return &Administrator{
 		base: strings.TrimSuffix(strings.TrimRight(base, "/"), "/api2/json") + "/api2/json", as: http.Header{},
 		client: &http.Client{
