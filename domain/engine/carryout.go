@@ -194,8 +194,8 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 	return job.HostObserved{Seen: seen, Request: req, Credential: credential, Err: err}
 }
 
-// launch sends the request. Only the adapter's own timeout ends it early, as the outcome of a canceled
-// request is unknown.
+// launch sends the request. The outcome of a canceled request is unknown, so only the adapter's own timeout and the end of
+// Stop's grace end it early.
 func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	// The host may have dropped this op's credential (recovery_tokens.go). This check comes first, because a comparison suspends
 	// launching before it counts as done.
@@ -209,12 +209,23 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	if x == nil {
 		return job.LaunchDone{Err: host.Definite(host.ErrClassNotSupported)}
 	}
-	upid, err := x.Launch(e.withLastLook(context.WithoutCancel(l.traceContext(e.running)), l), c.Attempt, c.Announced)
-	if host.IsOtherCopy(err) {
-		e.elector.ReportOtherCopy(c.Epoch, err)
+	ctx, launched := e.withLastLook(l.traceContext(e.running), l), make(chan job.LaunchDone, 1)
+	go func() {
+		upid, err := x.Launch(ctx, c.Attempt, c.Announced)
+		launched <- job.LaunchDone{UPID: upid, Err: err}
+	}()
+	select {
+	case done := <-launched:
+		if host.IsOtherCopy(done.Err) {
+			e.elector.ReportOtherCopy(c.Epoch, done.Err)
+		}
+		e.reportLaunch(c.Attempt)
+		return done
+	case <-e.running.Done():
+		// The adapter may still be revoking its token at a silent host, which Stop can't wait for. This is the same as a crash: the error
+		// is ambiguous, so the op stays launching, and the next leader fences it before it draws any conclusion.
+		return job.LaunchDone{Err: errors.New("the service stopped before the host answered")}
 	}
-	e.reportLaunch(c.Attempt)
-	return job.LaunchDone{UPID: upid, Err: err}
 }
 
 func (e *Engine) reportLaunch(a host.Attempt) {
