@@ -22,11 +22,11 @@ func (e *Engine) admit(ctx context.Context, l *liveJob) job.Reserved {
 	if suspended := e.reasonNotToClaim(); suspended.Exists() {
 		why = suspended
 	}
-	if !why.Exists() {
-		why = e.recovery.whyFenced(l.job.Intent())
-	}
 	if why.Exists() {
 		return job.Reserved{Closed: why.String()}
+	}
+	if fence := e.recovery.whyFenced(l.job.Intent()); fence.Exists() {
+		return job.Reserved{Closed: fence.String(), Fenced: true}
 	}
 	return job.Reserved{OK: e.enqueue(l), Epoch: t.Epoch()}
 }

@@ -25,7 +25,7 @@ type Engine struct {
 	recovery   *recovery
 	refusals   *refusals
 
-	// stopping ends waiting for targets; running ends everything except a request that is being sent.
+	// stopping ends waiting for targets; running ends everything.
 	stopping, running context.Context //nolint:containedctx // the life of the engine, not of a call
 	stop, kill        context.CancelFunc
 	jobs              sync.WaitGroup
@@ -116,7 +116,7 @@ func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answe
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			why = "ledger or host did not answer in time, so the claim is not certain; "
 		}
-		return job.Answer{Outcome: job.Unavailable, Detail: why + sub.WhatNext()}
+		return job.Answer{Outcome: job.Unavailable, Uncertain: true, Detail: why + sub.WhatNext()}
 	}
 }
 
@@ -180,7 +180,7 @@ func (e *Engine) Status(ctx context.Context, n op.Nonce) job.Answer {
 	case errors.As(err, &corrupt):
 		return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: err.Error()}
 	case err != nil:
-		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the ledger could not be read: " + journal.Redacted(n, err)}
+		return job.Answer{Outcome: job.Unavailable, Nonce: n, Uncertain: true, Detail: "the ledger could not be read: " + journal.Redacted(n, err)}
 	}
 	return job.AnswerFor(&o)
 }

@@ -101,7 +101,7 @@ func killedAnswer(j *job.Job) job.Answer {
 	a := job.AnswerFor(&o)
 	a.Detail += "; the service stopped while it was under way"
 	if !j.Claimed() {
-		a.Outcome = job.Unavailable
+		a.Outcome, a.Uncertain = job.Unavailable, true
 		a.Detail = "the service stopped before the claim was certain; " + j.WhatNext()
 	}
 	return a

@@ -37,7 +37,9 @@ type Attempt struct {
 	Survey *op.Observed
 	// Caller sends a host-call. Without it, Observe doesn't read the old values.
 	Caller Caller
-	// Sender, if set, sends the announced request.
+	// Delegate, if set, sends the announced request.
+	Delegate Delegate
+	// Sender is only used without a Delegate.
 	Sender Sender
 }
 

@@ -91,7 +91,7 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 	var upid string
 	err = h.stayedOff(ctx, a, t)
 	if err == nil {
-		upid, err = x.send(ctx, a.Sender, t, as, p, log)
+		upid, err = x.send(ctx, delegateOf(a), t, as, p, log)
 	} else if p != nil {
 		p.discard(ctx)
 	}
@@ -120,7 +120,7 @@ func (h *Launcher) stayedOff(ctx context.Context, a host.Attempt, t Attempt) err
 
 // send sends the announced request with a credential. p is its issuer, or nil for a shared token or root's ticket.
 func (x *executor) send(
-	ctx context.Context, sender host.Sender, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger,
+	ctx context.Context, to host.Delegate, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger,
 ) (string, error) {
 	h := x.host
 	d := x.driver.On(t.Target)
@@ -136,7 +136,7 @@ func (x *executor) send(
 		}
 	}
 	// From here until the answer is read, the host may have started the task without anyone here knowing.
-	body, err := x.deliver(ctx, sender, t, m, as)
+	body, err := x.deliver(ctx, to, t, m, as)
 	if t.TaskType == "" && inventory.MayHaveWritten(err) {
 		switch f, unread := x.Probe(ctx, announced, "", nil); {
 		case unread == nil && f.Evidence.Effect == op.EffectDone:

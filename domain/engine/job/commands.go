@@ -212,6 +212,7 @@ type (
 	Reserved struct {
 		OK     bool
 		Closed string
+		Fenced bool // Closed is about a fence on the target
 		Epoch  uint64
 	}
 	// AppendDone is what became of an append.

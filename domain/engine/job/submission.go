@@ -25,8 +25,12 @@ type Submission struct {
 	Recycling *signedop.Document
 	// Caller is the client that repeats a host-call at the gateway.
 	Caller host.Caller
-	// Sender, if set, sends the announced request of the attempt that this submission claims. Recovery never calls it.
+	// Delegate, if set, sends the announced request of the attempt that this submission claims. Recovery never calls it.
+	Delegate host.Delegate
+	// Sender is only used without a Delegate.
 	Sender host.Sender
+	// NoExecutor ends the attempt after all checks, before its announcement.
+	NoExecutor bool
 	// BatchBegan is set by the request desk for ops that it submits together. They may share what is read about other guests
 	// from then on. All of their approvals had reached the service by then.
 	BatchBegan time.Time
@@ -125,6 +129,18 @@ type Answer struct {
 	ExitStatus string
 	// Lasting is set if a void is Unavailable for another cause than an outage of the ledger.
 	Lasting bool
+	// Fenced is set if the op is Unavailable until a fence on its guest is lifted.
+	Fenced bool
+	// Uncertain is set if the op is Unavailable, but may be on record and run.
+	Uncertain bool
+}
+
+// IsUnknown reports whether the answer leaves open what the op has done to the host, or will do.
+func (a Answer) IsUnknown() bool {
+	if a.Failure != nil {
+		return a.Failure.Effect == op.EffectUnknown
+	}
+	return a.Uncertain || a.Outcome == InFlight || a.Outcome == Indeterminate || a.Outcome == Corrupt
 }
 
 // AnswerFor returns the state of an op.

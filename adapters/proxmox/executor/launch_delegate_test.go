@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/executor"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -46,4 +47,24 @@ func TestSenderNeverWipesDisk(t *testing.T) {
 		return "", errors.New("the sender was called")
 	}
 	o.Play().Want(t, "none", op.EffectDone)
+}
+
+func TestEveryClassGoesThroughDelegate(t *testing.T) {
+	for _, c := range op.Classes() {
+		if c.About().UsesCallersCredential {
+			continue
+		}
+		t.Run(string(c), func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			o, calls := r.Order(r.OneOf(c)), 0
+			o.A.Delegate = func(ctx context.Context, h host.Handover) (string, error) {
+				calls++
+				return h.Send(ctx)
+			}
+			o.Play().Want(t, "none", op.EffectDone)
+			if calls != 1 {
+				t.Errorf("the delegate got %d calls", calls)
+			}
+		})
+	}
 }

@@ -1,0 +1,46 @@
+package host
+
+import (
+	"context"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Delegate takes over the sending of an announced request. The Executor still prepares the launch, and calls the Delegate at most
+// once for an attempt.
+//
+// A Delegate returns the same results as Executor.Launch. It marks an error as [Definite] only if it has sent nothing.
+type Delegate func(ctx context.Context, h Handover) (upid string, err error)
+
+// A Handover is the request that a [Delegate] gets.
+type Handover struct {
+	Announced op.Launching
+	URL       string // with the announced query
+	// Secret belongs to the announced credential. It is empty if only Send may send the request.
+	Secret string
+	// Send sends the request with the Executor's own client. It works once, and only until the Delegate returns. Its error is only
+	// evidence if the Delegate returns or wraps it, without a task.
+	Send func(ctx context.Context) (upid string, err error)
+}
+
+// Redact removes the secret from a text.
+func (h Handover) Redact(text string) string {
+	if h.Secret == "" {
+		return text
+	}
+	return strings.ReplaceAll(text, h.Secret, "[redacted]")
+}
+
+// Delegate returns a Delegate that passes s the requests that come with a secret, and sends the others itself. It is nil if s is.
+func (s Sender) Delegate() Delegate {
+	if s == nil {
+		return nil
+	}
+	return func(ctx context.Context, h Handover) (string, error) {
+		if h.Secret == "" {
+			return h.Send(ctx)
+		}
+		return s(ctx, h.Announced, h.URL, h.Secret)
+	}
+}
