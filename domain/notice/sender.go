@@ -1,6 +1,7 @@
 package notice
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -78,11 +79,14 @@ type Sender struct {
 	cfg        Config
 	unrecorded map[string]Notice                    // the newest notice that SendUnrecorded has sent, by recipient
 	readers    map[string]journal.Updater[progress] // for Losses, by recipient
+	finishing  chan struct{}                        // closed by Finish
+	finished   chan struct{}                        // has an element once Run has nothing left to send
 }
 
 // NewSender returns a sender; Run starts it.
 func NewSender(cfg Config) *Sender {
 	s := &Sender{cfg: cfg, unrecorded: make(map[string]Notice), readers: make(map[string]journal.Updater[progress])}
+	s.finishing, s.finished = make(chan struct{}), make(chan struct{}, 1)
 	for _, r := range cfg.Recipients {
 		s.readers[r.Name] = journal.New(cfg.Store, cfg.Clock, progressOf(r.Name))
 	}
@@ -101,8 +105,8 @@ func (s *Sender) Run(ctx context.Context) {
 	for _, r := range s.cfg.Recipients {
 		all.Go(func() {
 			for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
-				err := newDelivery(s.cfg, r).run(ctx)
-				if ctx.Err() != nil || s.cfg.Clock.Wait(ctx, pause) != nil {
+				err := newDelivery(s.cfg, r).run(ctx, s.finishing)
+				if errors.Is(err, errFinished) || ctx.Err() != nil || s.cfg.Clock.Wait(ctx, pause) != nil {
 					return
 				}
 				s.cfg.Log.Warn("notices are delayed, trying again", "recipient", r.Name, "err", err)
@@ -110,6 +114,23 @@ func (s *Sender) Run(ctx context.Context) {
 		})
 	}
 	all.Wait()
+	if ctx.Err() == nil && len(s.finished) == 0 {
+		s.finished <- struct{}{}
+	}
+}
+
+var errFinished = errors.New("all notices were sent")
+
+// Finish makes Run send the remaining notices without the pause for batches, and then return. It waits for that until ctx ends. It may
+// only be called once.
+func (s *Sender) Finish(ctx context.Context) error {
+	close(s.finishing)
+	select {
+	case <-s.finished:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // A delivery sends the notices of one recipient during one term of the leader.
@@ -141,7 +162,7 @@ type item struct {
 	now   []Notice
 }
 
-func (d *delivery) run(ctx context.Context) error {
+func (d *delivery) run(ctx context.Context, finishing <-chan struct{}) error {
 	if err := d.resume(ctx); err != nil {
 		return err
 	}
@@ -151,8 +172,10 @@ func (d *delivery) run(ctx context.Context) error {
 	defer parts.Wait()
 	defer cancel()
 	ended := make(chan error, 1)
-	parts.Go(func() { ended <- d.follow(ctx, items) })
-	parts.Go(func() { d.pollState(ctx, items) })
+	reading, cancelReads := context.WithCancel(ctx)
+	defer cancelReads()
+	parts.Go(func() { ended <- d.follow(reading, items) })
+	parts.Go(func() { d.pollState(reading, items) })
 	for {
 		select {
 		case i := <-items:
@@ -163,10 +186,30 @@ func (d *delivery) run(ctx context.Context) error {
 			if err := d.sendHeld(ctx); err != nil {
 				return err
 			}
+		case <-finishing:
+			cancelReads()
+			parts.Wait()
+			return cmp.Or(d.sendRemaining(ctx), errFinished)
 		case err := <-ended:
 			return err
 		}
 	}
+}
+
+// sendRemaining reads the ledger itself, because a subscription may lag behind its end.
+func (d *delivery) sendRemaining(ctx context.Context) error {
+	for e, err := range d.cfg.Store.ReadAll(ctx, *cmp.Or(d.held.upTo, &d.after), d.cfg.Streams) {
+		if err == nil {
+			err = d.handle(ctx, item{event: &e, at: eventstore.After(e.Position)})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := d.handleState(ctx, d.cfg.Now(ctx)); err != nil {
+		return err
+	}
+	return d.sendHeld(ctx)
 }
 
 // resume reads the recipient's progress. A new recipient starts at the end of the ledger.

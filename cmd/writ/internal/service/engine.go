@@ -116,15 +116,20 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 // drain launches nothing more, and lets running operations finish.
 func (p enginePart) drain() func(context.Context) error {
 	return func(ctx context.Context) error {
-		if p.service.Engine == nil {
-			return nil
-		}
-		return p.service.Engine.Stop(ctx)
+		defer close(p.service.engineStopped)
+		return p.stop(ctx)
 	}
 }
 
+func (p enginePart) stop(ctx context.Context) error {
+	if p.service.Engine == nil {
+		return nil
+	}
+	return p.service.Engine.Stop(ctx)
+}
+
 // close stops the engine once more. That saves the high-water mark of what other parts have recorded since it drained.
-func (p enginePart) close() error { return p.drain()(canceledContext()) }
+func (p enginePart) close() error { return p.stop(canceledContext()) }
 
 // A promptEngine refuses new ops while the engine waits for the views that show what is in flight. The engine would claim them, and
 // leave their callers without an answer for minutes.

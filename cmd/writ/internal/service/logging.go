@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"regexp"
@@ -25,6 +26,30 @@ func NewLogger(level, format string, w io.Writer) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(w, opts))
 	}
 	return slog.New(slog.NewTextHandler(w, opts))
+}
+
+// AdaptLogger returns a logger that writes to a program's own. Like that of [NewLogger], it shortens nonces.
+func AdaptLogger(own *slog.Logger) *slog.Logger { return slog.New(shorteningHandler{own.Handler()}) }
+
+type shorteningHandler struct{ slog.Handler }
+
+func (h shorteningHandler) Handle(ctx context.Context, r slog.Record) error {
+	short := slog.NewRecord(r.Time, r.Level, shortenNonces(nil, slog.String("", r.Message)).Value.String(), r.PC)
+	for a := range r.Attrs {
+		short.AddAttrs(shortenNonces(nil, a))
+	}
+	return h.Handler.Handle(ctx, short)
+}
+
+func (h shorteningHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	for i, a := range attrs {
+		attrs[i] = shortenNonces(nil, a)
+	}
+	return shorteningHandler{h.Handler.WithAttrs(attrs)}
+}
+
+func (h shorteningHandler) WithGroup(name string) slog.Handler {
+	return shorteningHandler{h.Handler.WithGroup(name)}
 }
 
 // opStream matches names of operations' streams, which contain the nonce. Compiling it at the start of every

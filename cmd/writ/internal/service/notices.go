@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -17,7 +18,15 @@ import (
 const leadershipCheck = time.Second
 
 // A notifier records alarms, and sends notices while this instance leads, and events to collectors.
-type notifier struct{ service *Service }
+type notifier struct {
+	service   *Service
+	finishing atomic.Bool // extends the sender's term beyond the engine's
+}
+
+var _ drainer = (*notifier)(nil)
+
+// lastNoticesTimeout limits how long a stop waits for recipients.
+const lastNoticesTimeout = 5 * time.Second
 
 func (n *notifier) start(_ context.Context, w *workers) error {
 	s := n.service
@@ -43,7 +52,8 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 	})
 	s.watch.sender, s.watch.delays = sender, observer
 	w.run(func(ctx context.Context) {
-		s.eachTerm(ctx, func(ctx context.Context, leads bool) {
+		sends := func() bool { return s.Engine.Leadership().Leads || n.finishing.Load() }
+		eachTermOf(ctx, sends, func(ctx context.Context, leads bool) {
 			var all sync.WaitGroup
 			if leads {
 				all.Go(func() { sender.Run(ctx) })
@@ -57,15 +67,37 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 	return nil
 }
 
+// drain sends the last notices once the running ops have ended. A standby that takes over meanwhile may repeat them.
+func (n *notifier) drain() func(context.Context) error {
+	s := n.service
+	n.finishing.Store(s.opts.FlushNotices && s.watch.sender != nil && s.Engine.Leadership().Leads)
+	return func(ctx context.Context) error {
+		if !n.finishing.Load() {
+			return nil
+		}
+		<-s.engineStopped
+		ctx, cancel := context.WithTimeout(ctx, lastNoticesTimeout)
+		defer cancel()
+		if s.watch.sender.Finish(ctx) != nil {
+			s.opts.Log.Warn("some notices may not have been sent; the next start sends them")
+		}
+		return nil
+	}
+}
+
 // eachTerm calls run now and whenever this instance begins or stops to lead, with a context that ends with the next such
 // change. It returns once ctx has ended. During a takeover, two instances may believe that they lead.
 func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, leads bool)) {
+	eachTermOf(ctx, func() bool { return s.Engine.Leadership().Leads }, run)
+}
+
+func eachTermOf(ctx context.Context, isLeader func() bool, run func(ctx context.Context, leads bool)) {
 	for ctx.Err() == nil {
-		leads := s.Engine.Leadership().Leads
+		leads := isLeader()
 		term, end := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		running.Go(func() { run(term, leads) })
-		for s.Engine.Leadership().Leads == leads && (clock.System{}).Wait(ctx, leadershipCheck) == nil {
+		for isLeader() == leads && (clock.System{}).Wait(ctx, leadershipCheck) == nil {
 		}
 		end()
 		running.Wait()

@@ -35,6 +35,8 @@ type Options struct {
 	Listener net.Listener
 	// SocketOnly opens no port, whatever Config says. The HTTP interface is then only on the local socket.
 	SocketOnly bool
+	// FlushNotices makes Stop send the remaining notices. It is for programs that may not start again soon.
+	FlushNotices bool
 	// Pace replaces the engine's default intervals unless it is zero.
 	Pace journal.Intervals
 	// SealEvery replaces seal.Every unless it is zero.
@@ -93,6 +95,7 @@ type Service struct {
 	vetoes           vetoes
 	background       background
 	alarms           *alarms
+	engineStopped    chan struct{} // closed once the engine has drained
 
 	protectionCheckedAt atomic.Pointer[time.Time] // see look.unprotected
 }
@@ -134,7 +137,7 @@ func (s *Service) parts() []part {
 // newService returns a service whose parts are not started yet.
 func newService(o Options) *Service {
 	s := &Service{opts: o, plainLog: o.Log, failed: make(chan error, 4), metrics: metrics.New(o.Version, clock.System{}.Now)}
-	s.Failed = s.failed
+	s.Failed, s.engineStopped = s.failed, make(chan struct{})
 	s.views.service, s.gateway.service, s.notifier.service, s.watch.service, s.userConfig.service = s, s, s, s, s
 	s.hostHealth.service, s.hostToken.service, s.nodeCertificates.service, s.releases.service, s.vetoes.service = s, s, s, s, s
 	s.background.began = clock.System{}.Now()
