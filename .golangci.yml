@@ -243,7 +243,8 @@ linters:
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/bubbletest, desc: for tests only}
-            - {pkg: github.com/writ-pve/writ/internal/exampletest, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/exampletb, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/golden, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/slowtest, desc: for tests only}
 
@@ -256,7 +257,7 @@ linters:
         text: should be of the form
       # Only these may use the clock and create contexts. Tests sleep in synctest bubbles, where it takes
       # no time.
-      - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|exampletest|storetest|viewtest|standingtest|hosttest)/
+      - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|storetest|viewtest|standingtest|hosttest)/
         linters: [forbidigo]
         text: use of `(time|context)\.
       # These compute, publish or test the fields that are older than an order's status.
@@ -272,7 +273,7 @@ linters:
         linters: [staticcheck]
         text: SA1019.*(leader|period|[Hh]istory)
       # Tests use their own files and random numbers.
-      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|exampletest|servicetest|sitetest|golden)/
+      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden)/
         linters: [gosec]
       # Examples and commands call the address that their user gives them.
       - path: ^(docs/examples|cmd/writ/internal/apiclient)/

@@ -11,6 +11,7 @@ func TestGoSnippetsComeFromExamples(t *testing.T) {
 	t.Chdir(docs)
 	literal := regexp.MustCompile(`"[^"\n]*"|\d+`)
 	examples := readText(t, "../cmd/writ/inprocess/example_test.go") + readText(t, "../adapters/httpapi/client/example_test.go")
+	examples += readText(t, "../cmd/writ/inprocess/inprocesstest_test.go")
 	examples = literal.ReplaceAllString(examples, "") + "package main\nfunc main() {"
 	for _, page := range []string{"../README.md", "guides/from-go.md"} {
 		snippets := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(readText(t, page), -1)

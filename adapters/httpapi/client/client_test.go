@@ -1,17 +1,22 @@
 package client_test
 
 import (
+	"context"
 	"crypto/ed25519"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -20,9 +25,11 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/inprocess"
+	"github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/exampletest"
+	"github.com/writ-pve/writ/internal/exampletb"
 )
 
 func TestMain(m *testing.M) {
@@ -30,8 +37,25 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+var destroyWeb1 = op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}}
+
+// serve starts a service, sets WRIT_URL, and changes to a folder with robot.pem and web-1.writ. It runs the named writs.
+func serve(writs ...string) (stop func()) {
+	t := new(exampletb.T)
+	site := inprocesstest.New(t)
+	t.Chdir(filepath.Dir(site.Config))
+	t.Check(os.WriteFile("web-1.writ", site.Sign(destroyWeb1), 0o600))
+	service := site.Open(inprocess.Options{Listen: true})
+	for _, name := range writs {
+		must(service.RunSignedJob(context.Background(), must(os.ReadFile(name))))
+	}
+	t.Check(os.Setenv("WRIT_URL", service.URL()))
+	t.Cleanup(func() { t.Check(os.Unsetenv("WRIT_URL")) })
+	return t.End
+}
+
 func TestSignRejectsDocumentThatWasNotRequested(t *testing.T) {
-	defer exampletest.Serve()()
+	defer serve()()
 	c, key := client.Client{URL: os.Getenv("WRIT_URL")}, must(client.ReadKey("robot.pem"))
 	made := must(c.Request(t.Context(), client.Removal("qemu", 100, "web-1", "retired")))
 	for field, change := range map[string]func(*client.Request){
@@ -52,7 +76,7 @@ func TestSignRejectsDocumentThatWasNotRequested(t *testing.T) {
 }
 
 func TestRequestWithKeyIsMadeOnce(t *testing.T) {
-	defer exampletest.Serve()()
+	defer serve()()
 	c, removal := client.Client{URL: os.Getenv("WRIT_URL") + "/"}, client.Removal("qemu", 100, "web-1", "retired")
 	removal.Key = "run-7"
 	if first, second := must(c.Request(t.Context(), removal)), must(c.Request(t.Context(), removal)); first.Nonce != second.Nonce {
@@ -84,7 +108,13 @@ type reply struct {
 	kind, body string
 }
 
-var stopping = reply{503, "application/problem+json", `{"status":503,"reason":"stopping"}`}
+var (
+	stopping      = reply{503, "application/problem+json", `{"status":503,"reason":"stopping"}`}
+	noRoute       = reply{404, "text/plain", "404 page not found"}
+	proxysProblem = reply{404, "application/problem+json", `{"status":404}`}
+	waiting       = reply{200, "application/json", `{"phase":"waiting","version":"1"}`}
+	ended         = reply{200, "application/json", `{"phase":"ended","outcome":"succeeded","version":"2"}`}
+)
 
 func (s *script) Do(req *http.Request) (*http.Response, error) {
 	r := s.replies[len(s.calls)]
@@ -114,9 +144,7 @@ func TestChangeIsSentOnce(t *testing.T) {
 
 func TestWaitSurvivesRestartButNotWrongAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		waiting := reply{200, "application/json", `{"phase":"waiting","version":"1"}`}
-		ended := reply{200, "application/json", `{"phase":"ended","outcome":"succeeded","version":"2"}`}
-		c, _ := scripted(waiting, stopping, reply{}, reply{502, "text/html", ""}, waiting, ended)
+		c, _ := scripted(waiting, stopping, reply{}, reply{502, "text/html", ""}, noRoute, proxysProblem, waiting, ended)
 		seen := ""
 		if _, err := c.Wait(t.Context(), "n", func(o requests.Order) { seen += o.Version }); err != nil || seen != "12" {
 			t.Errorf("got the versions %q and error %v, want 1 and 2", seen, err)
@@ -133,6 +161,7 @@ func TestEventsResumeAndTolerateNewerService(t *testing.T) {
 		c, s := scripted(
 			reply{200, "text/event-stream", "id: 1\ndata: " + `{"type":"OpStarted","data":{"new":1}}` + "\n\nid: 2\n\nid: 3\ndata: {"},
 			stopping,
+			noRoute,
 			reply{200, "text/event-stream", "id: 3\ndata: " + `{"type":"New","data":{}}` + "\n\nevent: end\ndata: " + `{"status":412}` + "\n\n"},
 		)
 		var got []string
@@ -146,4 +175,80 @@ func TestEventsResumeAndTolerateNewerService(t *testing.T) {
 			t.Errorf("it resumed after %q, want the heartbeat's cursor", got)
 		}
 	})
+}
+
+func TestWaitEndsIfRetryCannotHelp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, replies := range [][]reply{
+			{noRoute, ended},
+			{waiting, {404, stopping.kind, `{"status":404,"reason":"not-found"}`}, ended},
+			{waiting, {503, stopping.kind, `{"status":503,"reason":"unavailable","damaged":true}`}, ended},
+		} {
+			c, _ := scripted(replies...)
+			c.OnRetry = func(error, time.Duration) error { return nil }
+			if _, err := c.Wait(t.Context(), "n", nil); err == nil {
+				t.Errorf("it went on after %v", replies)
+			}
+		}
+	})
+}
+
+func TestWaitObeysRetryAfter(t *testing.T) {
+	for _, busy := range []reply{stopping, {429, "text/html", ""}} {
+		for _, header := range []string{"90", "Sat, 01 Jan 2000 00:01:30 GMT"} { // a bubble begins at midnight
+			synctest.Test(t, func(t *testing.T) {
+				c, s := scripted(waiting, busy, ended)
+				c.HTTP = doer(func(req *http.Request) (*http.Response, error) {
+					resp, err := s.Do(req)
+					resp.Header.Set("Retry-After", header)
+					return resp, err
+				})
+				began := time.Now()
+				if _, err := c.Wait(t.Context(), "n", nil); err != nil || time.Since(began) != 90*time.Second {
+					t.Errorf("%d with %s: got %v after %s", busy.status, header, err, time.Since(began))
+				}
+			})
+		}
+	}
+}
+
+func TestRedirectIsAnError(t *testing.T) {
+	var followed atomic.Bool
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/moved" {
+			http.Redirect(w, r, "/moved", http.StatusMovedPermanently)
+			return
+		}
+		followed.Store(true)
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, "{}")
+	}))
+	defer proxy.Close()
+	own := proxy.Client()
+	for _, c := range []client.Client{{}, {HTTP: own}, {HTTP: doer(own.Do)}} {
+		c.URL = proxy.URL
+		_, err := c.Request(t.Context(), client.Request{})
+		if _, isWrapped := c.HTTP.(doer); err == nil || followed.Load() != isWrapped {
+			t.Errorf("%T: got %v; followed: %v", c.HTTP, err, followed.Load())
+		}
+	}
+}
+
+func TestClientLimitsWhatItReads(t *testing.T) {
+	huge := strings.Repeat("data: "+strings.Repeat("x", 1<<10)+"\n", 17<<10)
+	c, _ := scripted(reply{200, "application/json", huge}, reply{200, "text/event-stream", huge})
+	errs := make(map[string]error)
+	_, errs["key"] = client.ReadKey(writtest.File(t, "key", huge[:1<<20]))
+	_, errs["writ"] = c.Submit(t.Context(), []byte(huge), 0)
+	_, errs["answer"] = c.Status(t.Context())
+	for _, err := range c.Events(t.Context(), client.EventQuery{}) {
+		errs["event"] = err
+	}
+	c.Token = huge
+	_, errs["token"] = c.Status(t.Context())
+	for what, err := range errs {
+		if err == nil || !strings.Contains(err.Error(), " bytes") {
+			t.Errorf("%s: got %v, want the limit", what, err)
+		}
+	}
 }

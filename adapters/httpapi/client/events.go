@@ -96,6 +96,7 @@ func (s *subscription) follow(ctx context.Context) error {
 		return err
 	}
 	defer body.Close()
+	s.retry.answered = true
 	return readMessages(body, func(m message) error {
 		silence.Stop() // the caller may be slow
 		defer silence.Reset(maxSilence)

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -17,24 +16,45 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // Submit submits the content of a file from writ sign, and waits for the op's end for up to wait, which may be 5 minutes at most.
 // Without an error, the answer's Outcome is succeeded, already-applied, in-flight or indeterminate. It is safe to repeat.
 func (c *Client) Submit(ctx context.Context, writ []byte, wait time.Duration) (*ops.Answer, error) {
-	writ = signedop.Restore(withoutBOM(writ))
-	parsed, err := signedop.Parse(writ)
+	writ, parsed, err := parseWrit(writ)
 	if err != nil {
-		return nil, fmt.Errorf("read the writ: %w", err)
+		return nil, err
 	}
 	return c.SubmitIntent(ctx, parsed.UnverifiedDocument().Intent(), writ, wait)
 }
 
-func withoutBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff")) }
+// envelopeOf returns the envelope in a file, however an editor or a mail program has saved that.
+func envelopeOf(file []byte) ([]byte, error) {
+	text, err := textfile.DecodeEnvelope(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the writ: %w", err)
+	}
+	return signedop.Restore(text), nil
+}
+
+func parseWrit(file []byte) (envelope []byte, parsed *signedop.Unverified, err error) {
+	if envelope, err = envelopeOf(file); err != nil {
+		return nil, nil, err
+	}
+	if parsed, err = signedop.Parse(envelope); err != nil {
+		return nil, nil, fmt.Errorf("read the writ: %w", err)
+	}
+	return envelope, parsed, nil
+}
 
 // SubmitIntent is like [Client.Submit], but the service rejects a writ that orders anything else than the intent. For a benign class,
 // such as snapshot-create, writ is nil. Each such call is a new op, so it is not safe to repeat.
 func (c *Client) SubmitIntent(ctx context.Context, intent op.Intent, writ []byte, wait time.Duration) (*ops.Answer, error) {
+	writ, err := envelopeOf(writ)
+	if err != nil {
+		return nil, err
+	}
 	return post[ops.Answer](ctx, c, "/v1/ops?wait="+wait.String(), http.Header{}, struct {
 		Intent   op.Intent `json:"intent"`
 		Envelope []byte    `json:"envelope,omitempty"`
@@ -54,7 +74,7 @@ type Request struct {
 	ValidFor string   `json:"valid_for,omitempty"` // how long people have to approve, such as 8h
 	In       string   `json:"in,omitempty"`        // how long the operation waits before it runs, such as 14d
 	Strict   bool     `json:"strict,omitempty"`    // any change to the guest voids the request
-	ShutDown bool     `json:"shut_down,omitempty"` // also requests the shutdown of a running guest, which needs its own approval
+	ShutDown bool     `json:"shut_down,omitempty"` // also requests the shutdown of a running guest; Sign approves both
 	AtOnce   bool     `json:"at_once,omitempty"`   // skips the recycle bin, if the policy allows that
 	SetAside op.Nonce `json:"set_aside,omitempty"` // from an earlier request's document: the guest must still be in the recycle bin
 }
@@ -75,10 +95,10 @@ func (c *Client) Request(ctx context.Context, r Request) (*requests.OpRequest, e
 }
 
 // Keep takes a guest out of the recycle bin and cancels its removal. If the guest isn't waiting, Keep declines its open requests.
-// The guest's type is qemu or lxc. It is safe to repeat.
+// The guest's type is qemu or lxc, and the reason may be empty. It is safe to repeat.
 func (c *Client) Keep(ctx context.Context, guestType string, vmid int, reason string) (*requests.OpRequest, error) {
 	path := fmt.Sprintf("/v1/bin/%s/%d/keep", url.PathEscape(guestType), vmid)
-	return post[requests.OpRequest](ctx, c, path, http.Header{}, map[string]string{"reason": reason})
+	return post[requests.OpRequest](ctx, c, path, http.Header{}, map[string]string{"reason": cmp.Or(strings.TrimSpace(reason), request.NoReason)})
 }
 
 // Order returns the status of a request or a submitted writ. If seen is the Version of an earlier status, Order first waits up to

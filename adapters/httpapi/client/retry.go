@@ -19,11 +19,12 @@ type connectionError struct{ error }
 
 func (e connectionError) Unwrap() error { return e.error }
 
-func isTemporary(err error) bool {
-	if p, ok := errors.AsType[*route.Problem](err); ok {
-		return p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests
-	}
-	return errors.As(err, new(connectionError))
+// A proxyError is an answer that is not the service's.
+type proxyError struct {
+	error
+
+	status     int
+	retryAfter time.Duration
 }
 
 // A backoff lets a read survive a restart of the service.
@@ -35,21 +36,37 @@ type backoff struct {
 
 func (b *backoff) reset() { b.answered, b.pause = true, 0 }
 
+// classify reports whether an error is temporary, and the pause that its sender has asked for.
+func (b *backoff) classify(err error) (temporary bool, retryAfter time.Duration) {
+	if p, ok := errors.AsType[*route.Problem](err); ok {
+		busy := p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests
+		return busy && !p.Damaged, route.RetryAfterIn(p.GetHeaders())
+	}
+	if p, ok := errors.AsType[proxyError](err); ok {
+		// While the service restarts, a proxy may say anything. Traefik drops the route, and answers 404.
+		unreachable := p.status >= http.StatusBadGateway && p.status <= http.StatusGatewayTimeout
+		return unreachable || b.answered, p.retryAfter
+	}
+	return errors.As(err, new(connectionError)), 0
+}
+
 // wait pauses after an error. It returns nil if the read should be repeated.
 func (b *backoff) wait(ctx context.Context, err error) error {
 	b.pause = min(max(2*b.pause, firstPause), maxPause)
+	temporary, retryAfter := b.classify(err)
+	pause := max(b.pause, retryAfter)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case !isTemporary(err), b.onRetry == nil && !b.answered:
+	case !temporary, b.onRetry == nil && !b.answered:
 		return err
 	case b.onRetry != nil:
-		if err := b.onRetry(err, b.pause); err != nil {
+		if err := b.onRetry(err, pause); err != nil {
 			return err
 		}
 	}
 	select {
-	case <-time.After(b.pause):
+	case <-time.After(pause):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 
@@ -14,18 +15,19 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // ReadKey reads a private key that has no passphrase. A key from writ keygen or ssh-keygen signs in SSH's format. A key from
 // openssl genpkey -algorithm ed25519 signs in the raw format. For a key in an SSH agent, use [signedop.NewSSHSigner].
 func ReadKey(path string) (signedop.Signer, error) {
-	text, err := os.ReadFile(path) //nolint:gosec // the caller names the file
+	text, err := readKeyFile(path)
 	if err != nil {
 		return nil, err
 	}
-	key, err := ssh.ParseRawPrivateKey(withoutBOM(text))
+	key, err := ssh.ParseRawPrivateKey(textfile.FirstPEM(text))
 	if err != nil {
-		return nil, fmt.Errorf("read key %s: %w; it must be a private key without a passphrase, in ASCII or UTF-8", path, err)
+		return nil, fmt.Errorf("read key %s: %w; it must be a private key without a passphrase", path, err)
 	}
 	if raw, isPKCS8 := key.(ed25519.PrivateKey); isPKCS8 { // OpenSSH's format yields a pointer
 		return signedop.NewRawSigner(raw)
@@ -37,25 +39,99 @@ func ReadKey(path string) (signedop.Signer, error) {
 	return signedop.NewSSHSigner(signer)
 }
 
+func readKeyFile(path string) ([]byte, error) {
+	file, err := os.Open(path) //nolint:gosec // the caller names the file
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, textfile.MaxKey+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > textfile.MaxKey {
+		return nil, fmt.Errorf("read key %s: more than %d bytes, this can't be the right file", path, textfile.MaxKey)
+	}
+	text, err := textfile.DecodePlain(data)
+	if err != nil {
+		return nil, fmt.Errorf("read key %s: %w", path, err)
+	}
+	return text, nil
+}
+
 // Sign approves a request that [Client.Request] has made. A signature authorizes whatever the service has written into the document.
-// So Sign first checks that the document has the class, target, parameters and guest of want. It is safe to repeat.
+// So Sign first checks that the document has the class, target, parameters and guest of want. With [Request.ShutDown], it also checks
+// and approves the guest's shutdown. If either document differs, it signs neither. It is safe to repeat.
 func (c *Client) Sign(ctx context.Context, made *requests.OpRequest, want Request, key signedop.Signer) (*requests.OpRequest, error) {
-	unsigned, err := signedop.Assemble(made.Document)
+	unsigned, doc, err := want.check(made)
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := signedop.Parse(unsigned)
-	if err != nil {
-		return nil, err
+	var shutdown []byte
+	if want.ShutDown && doc.After != "" {
+		if shutdown, err = c.shutdownBefore(ctx, doc, want.Intent.Params); err != nil {
+			return nil, fmt.Errorf("the guest's shutdown: %w", err)
+		}
 	}
-	if field := want.differsFrom(parsed.UnverifiedDocument()); field != "" {
-		return nil, fmt.Errorf("%s: the service's document differs from the request, so nothing was signed", field)
+	// The shutdown comes second, so that the guest keeps running if the service rejects the first signature.
+	approved, err := c.cosign(ctx, unsigned, key)
+	if err != nil || shutdown == nil {
+		return approved, err
 	}
+	if _, err := c.cosign(ctx, shutdown, key); err != nil {
+		return nil, fmt.Errorf("the request is signed, but not the guest's shutdown: %w", err)
+	}
+	return approved, nil
+}
+
+func (c *Client) cosign(ctx context.Context, unsigned []byte, key signedop.Signer) (*requests.OpRequest, error) {
 	signed, err := signedop.Cosign(unsigned, key)
 	if err != nil {
 		return nil, err
 	}
 	return c.AddSignature(ctx, signed)
+}
+
+// shutdownBefore checks the shutdown that a document waits for. It returns its unsigned envelope, or nil if it needs no more approvals.
+func (c *Client) shutdownBefore(ctx context.Context, doc signedop.Document, asked op.Params) ([]byte, error) {
+	made, err := get[requests.OpRequest](ctx, c, "/v1/requests/"+string(doc.After))
+	if err != nil {
+		return nil, err
+	}
+	want := Request{
+		Intent: op.Intent{Class: op.GuestShutdown, Target: doc.Target, Params: op.Params{ForceStop: asked.ForceStop, Timeout: asked.Timeout}},
+		Expect: &requests.ExpectedGuest{Name: doc.Expect.Name},
+	}
+	unsigned, shutdown, err := want.check(&made)
+	switch {
+	case err != nil:
+		return nil, err
+	case shutdown.Nonce != doc.After:
+		return nil, errDiffers("nonce")
+	case made.Op != nil: // it has been submitted
+		return nil, nil
+	}
+	return unsigned, nil
+}
+
+// check returns the unsigned envelope and the document of a request, unless that orders something else than r.
+func (r Request) check(made *requests.OpRequest) (unsigned []byte, doc signedop.Document, err error) {
+	if unsigned, err = signedop.Assemble(made.Document); err != nil {
+		return nil, doc, err
+	}
+	parsed, err := signedop.Parse(unsigned)
+	if err != nil {
+		return nil, doc, err
+	}
+	doc = parsed.UnverifiedDocument()
+	if field := r.differsFrom(doc); field != "" {
+		return nil, doc, errDiffers(field)
+	}
+	return unsigned, doc, nil
+}
+
+func errDiffers(field string) error {
+	return fmt.Errorf("%s: the service's document differs from the request, so nothing was signed", field)
 }
 
 // differsFrom names the first field in which a document orders something else than the request. It returns "" if there is none.
@@ -92,7 +168,7 @@ func isExpected(want requests.ExpectedGuest, signed signedop.Expect) bool {
 // AddSignature approves a request with the last signature of a writ. It is for callers that review and sign the request's document
 // themselves, with [signedop.Assemble] and [signedop.Cosign]. It is safe to repeat.
 func (c *Client) AddSignature(ctx context.Context, writ []byte) (*requests.OpRequest, error) {
-	parsed, err := signedop.Parse(writ)
+	writ, parsed, err := parseWrit(writ)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,8 @@ import (
 // maxMessageBytes bounds one server-sent event: the largest event in JSON, and its frame.
 const maxMessageBytes = eventstore.MaxEventBytes + 64<<10
 
+var errLongMessage = fmt.Errorf("read the stream: an event has more than %d bytes, so writ didn't send it", maxMessageBytes)
+
 // A message is one server-sent event.
 type message struct{ name, id, data string }
 
@@ -23,9 +25,12 @@ func readMessages(r io.Reader, take func(message) error) error {
 	lines.Buffer(make([]byte, 0, 64<<10), maxMessageBytes)
 	lines.Split(wholeLines)
 	var m message
+	var data strings.Builder
 	for lines.Scan() {
 		line := lines.Text()
 		if line == "" {
+			m.data = data.String()
+			data.Reset()
 			if err := take(m); err != nil {
 				return err
 			}
@@ -40,12 +45,15 @@ func readMessages(r io.Reader, take func(message) error) error {
 		case "id":
 			m.id = value
 		case "data":
-			m.data += value // the service sends one line of it
+			data.WriteString(value) // the service sends one line of it
+		}
+		if data.Len() > maxMessageBytes {
+			return errLongMessage
 		}
 	}
 	err := lines.Err()
 	if errors.Is(err, bufio.ErrTooLong) {
-		return fmt.Errorf("read the stream: an event has more than %d bytes, so writ didn't send it", maxMessageBytes)
+		return errLongMessage
 	}
 	err = cmp.Or(err, io.ErrUnexpectedEOF)
 	return connectionError{fmt.Errorf("the connection was lost: %w", err)}

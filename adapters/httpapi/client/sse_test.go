@@ -22,7 +22,7 @@ func FuzzReadMessages(f *testing.F) {
 			}
 			return nil
 		})
-		if !isTemporary(err) || !errors.Is(err, io.ErrUnexpectedEOF) {
+		if !errors.As(err, new(connectionError)) || !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the end gives %v, want a lost connection", err)
 		}
 		if ends := strings.Count(text, "\n"); n > ends {

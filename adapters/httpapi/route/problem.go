@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/go-json-experiment/json"
@@ -239,4 +240,16 @@ func faultProblem(ctx context.Context, log *slog.Logger, what string, err error)
 		log.Error("can't serve a request", "what", what, "err", err)
 	}
 	return NewProblem(http.StatusServiceUnavailable, Unavailable, "the ledger or one of its views is temporarily unavailable; retry later")
+}
+
+// RetryAfterIn returns the pause that a Retry-After header asks for, up to an hour. It is 0 without a valid header.
+func RetryAfterIn(h http.Header) time.Duration {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return min(time.Duration(seconds)*time.Second, time.Hour)
+	}
+	if at, err := http.ParseTime(value); err == nil { // proxies may send a date
+		return max(0, min(time.Until(at), time.Hour))
+	}
+	return 0
 }

@@ -2,15 +2,17 @@ package inprocess_test
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log"
 	"net/http"
 	"os"
 
+	"github.com/luthermonson/go-proxmox"
+
 	"github.com/writ-pve/writ/cmd/writ/inprocess"
-	"github.com/writ-pve/writ/internal/exampletest"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 func must[T any](v T, err error) T {
@@ -22,56 +24,54 @@ func must[T any](v T, err error) T {
 
 // A writ takes effect once, however often the program runs it.
 func Example() {
-	defer exampletest.Install()() // stands in for writ init and writ sign
+	defer install()() // stands in for writ init and writ sign
 
 	ctx := context.Background()
 	service := must(inprocess.Open(ctx, "writ.yaml", inprocess.Options{}))
 	defer service.Close()
-	writ := must(os.ReadFile("web-1.writ"))
-	fmt.Println(must(service.RunSignedJob(ctx, writ)).Outcome) // succeeded
-	fmt.Println(must(service.RunSignedJob(ctx, writ)).Outcome) // already-applied
+	web1 := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}
+	intent := op.Intent{Class: op.GuestDestroy, Target: web1}
+	for range 2 {
+		result := service.RunJob(ctx, intent, must(os.ReadFile("web-1.writ")), inprocess.Send)
+		fmt.Println(result.Executed, result.AlreadyApplied, result.Err)
+	}
 
 	for key, err := range service.AppliedKeys(ctx) {
-		fmt.Println(must(key, err).Nonce, key.State)
+		fmt.Println(must(key, err).State)
 	}
 	fmt.Println(len(must(service.RecoveryQueue(ctx))), "unfinished")
 	// Output:
+	// true false <nil>
+	// false true <nil>
 	// succeeded
-	// already-applied
-	// 00112233… succeeded
 	// 0 unfinished
 }
 
+// An executor on go-proxmox takes a snapshot, which needs no writ.
 func ExampleExecutor() {
-	defer exampletest.Install()() // stands in for writ init and writ sign
+	defer install()() // stands in for writ init
 
-	// Without reused connections, a Transport never retries. It follows no redirects either.
-	transport := &http.Transport{DisableKeepAlives: true}
-	send := func(ctx context.Context, call inprocess.Call) (string, error) {
-		fmt.Println(call.Op.Class, call.Op.Expect.Name)
-		req, err := http.NewRequestWithContext(ctx, call.Method, call.URL, nil)
-		if err != nil {
-			return "", fmt.Errorf("%w: %w", inprocess.ErrNotSent, err)
+	var clusterCA *x509.CertPool // from /etc/pve/pve-root-ca.pem
+	// Without reused connections and redirects, net/http sends a call once.
+	once := &http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: clusterCA}},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	exec := func(ctx context.Context, call inprocess.Call) (upid string, err error) {
+		if call.Secret == "" { // only writ may send this call
+			return inprocess.Send(ctx, call)
 		}
-		req.Header.Set("Authorization", "PVEAPIToken="+call.TokenID+"="+call.Secret)
-		resp, err := transport.RoundTrip(req)
-		if err != nil {
-			return "", err
-		}
-		defer resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
-			return "", errors.New(resp.Status)
-		}
-		var reply struct{ Data string }
-		err = json.NewDecoder(resp.Body).Decode(&reply)
-		return reply.Data, err
+		pve := proxmox.NewClient("", proxmox.WithHTTPClient(once), proxmox.WithAPIToken(call.TokenID, call.Secret))
+		err = pve.Req(ctx, call.Method, call.URL, nil, &upid)
+		return upid, err
 	}
 
 	ctx := context.Background()
-	service := must(inprocess.Open(ctx, "writ.yaml", inprocess.Options{Executor: send}))
+	service := must(inprocess.Open(ctx, "writ.yaml", inprocess.Options{}))
 	defer service.Close()
-	fmt.Println(must(service.RunSignedJob(ctx, must(os.ReadFile("web-1.writ")))).Outcome)
-	// Output:
-	// guest-destroy web-1
-	// succeeded
+	web1 := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}
+	snapshot := op.Intent{Class: op.SnapshotCreate, Target: web1, Params: op.Params{Snapshot: "nightly"}}
+	result := service.RunJob(ctx, snapshot, nil, exec)
+	fmt.Println(result.Decision.Reason, result.Executed, result.Err)
+	// Output: benign true <nil>
 }

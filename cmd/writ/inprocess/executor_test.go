@@ -97,7 +97,9 @@ func TestWritRunsAgainAfterErrNotSent(t *testing.T) {
 			}
 			return send(ctx, call)
 		}})
-		s.run(opened, job.Failed)
+		if got, err := opened.RunSignedJob(t.Context(), s.writ); got.Outcome != job.Failed || !errors.Is(err, inprocess.ErrNotSent) {
+			t.Fatalf("got %s and %v, want a failure with the executor's error", got.Outcome, err)
+		}
 		if _, err := send(t.Context(), *first); err == nil {
 			t.Error("the unused token still works")
 		}
@@ -125,7 +127,7 @@ func TestExecutorGetsOnlyVerifiedOps(t *testing.T) {
 			s.run(opened, job.RefusedByGate)
 		}
 		s.writ = signed
-		s.sim.EditGuest(100, map[string]string{"name": "another"})
+		s.Sim.EditGuest(100, map[string]string{"name": "another"})
 		s.run(opened, job.Failed)
 		s.wantDestroys(0)
 	})

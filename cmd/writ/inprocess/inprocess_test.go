@@ -3,7 +3,6 @@ package inprocess_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -23,21 +22,20 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/exampletest"
 )
 
 func TestKeepWorksWithoutPorts(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newSite(t)
 		s.configure("listen: 127.0.0.1:0", "listen: 127.0.0.1:7420\nserve: {proxmox_listen: '127.0.0.1:7421'}")
-		t.Setenv(config.PathVariable, s.config)
+		t.Setenv(config.PathVariable, s.Config)
 		opened := s.open(inprocess.Options{Executor: forbidden(t)})
 		for _, address := range []string{"127.0.0.1:7420", "127.0.0.1:7421"} {
 			if _, err := localenv.Dial(t.Context(), "tcp", address); err == nil {
 				t.Errorf("%s is open", address)
 			}
 		}
-		c := must(apiclient.LocalAs(must(config.Load(s.config, nil)), "robot")).API()
+		c := must(apiclient.LocalAs(must(config.Load(s.Config, nil)), "robot")).API()
 		removal := client.Removal("qemu", 101, "db-1", "retired")
 		made := must(c.Request(t.Context(), removal))
 		must(c.Sign(t.Context(), made, removal, must(client.ReadKey(filepath.Join(s.dir, "robot.pem")))))
@@ -64,7 +62,7 @@ func TestOpenFailsWithoutSocket(t *testing.T) {
 
 func (s *site) wantNotOpened() {
 	s.t.Helper()
-	opened, err := inprocess.Open(s.t.Context(), s.config, inprocess.Options{Log: io.Discard})
+	opened, err := inprocess.Open(s.t.Context(), s.Config, inprocess.Options{Log: io.Discard})
 	if err == nil {
 		s.t.Fatalf("Open succeeded (Close: %v)", opened.Close())
 	}
@@ -84,10 +82,11 @@ func TestOpenFailsBesideRunningService(t *testing.T) {
 
 func TestOpenFailsBesideLeaderOfSharedDatabase(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		a, b, connection := newSite(t), newSite(t), bubbletest.ShareDatabase(t, exampletest.Ledger)
-		for i, s := range []*site{a, b} {
-			s.configure("{embedded: {path: ledger}}", fmt.Sprintf("{eventstoredb: {connection: %q}}\ninstance: i%d", connection, i))
-		}
+		a, b := newSite(t), newSite(t)
+		connection := bubbletest.ShareDatabase(t, a.ledgerID())
+		a.useDatabase(connection, "a")
+		b.useDatabase(connection, "b")
+		sitetest.NoError(t, os.WriteFile(filepath.Join(a.dir, "policy.yaml"), must(os.ReadFile(filepath.Join(b.dir, "policy.yaml"))), 0o600))
 		leader := a.open(inprocess.Options{})
 		b.wantNotOpened()
 		sitetest.NoError(t, leader.Close())

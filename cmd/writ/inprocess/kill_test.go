@@ -1,8 +1,10 @@
 package inprocess_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -33,7 +35,7 @@ func runUntilKilled(moment string) {
 			return send(ctx, call)
 		},
 	}))
-	must(opened.RunSignedJob(context.Background(), must(os.ReadFile("web-1.writ"))))
+	must(opened.RunSignedJob(context.Background(), must(io.ReadAll(os.Stdin))))
 }
 
 func TestKilledProgramDestroysAtMostOnce(t *testing.T) {
@@ -51,7 +53,8 @@ func TestKilledProgramDestroysAtMostOnce(t *testing.T) {
 			t.Parallel()
 			alive, kill := context.WithCancel(t.Context())
 			defer kill()
-			s := newSite(t, func(r *http.Request) bool {
+			s := newSite(t)
+			s.intercept(func(r *http.Request) bool {
 				readsACL := r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/acl")
 				if c.atPath == "" || !strings.Contains(r.URL.Path, c.atPath) || readsACL || alive.Err() != nil {
 					return true
@@ -62,6 +65,7 @@ func TestKilledProgramDestroysAtMostOnce(t *testing.T) {
 			})
 			program := exec.CommandContext(alive, must(os.Executable()))
 			program.Dir, program.Env = s.dir, append(os.Environ(), killVariable+"="+moment)
+			program.Stdin = bytes.NewReader(s.writ)
 			said, err := program.CombinedOutput()
 			if err == nil || string(said) != strings.Repeat("called\n", c.calls) {
 				t.Fatalf("got %q and %v, want %d calls and a kill", said, err, c.calls)
@@ -70,7 +74,7 @@ func TestKilledProgramDestroysAtMostOnce(t *testing.T) {
 			opened := s.open(inprocess.Options{Executor: forbidden(t)})
 			if c.destroys == 1 {
 				s.run(opened, job.Succeeded, job.AlreadyApplied)
-			} else if got := s.run(opened, job.Failed, job.Unavailable); got.State != op.StateFailedClean {
+			} else if got := s.run(opened, job.Failed); got.State != op.StateFailedClean {
 				t.Errorf("got %+v, want a failure without an effect", got)
 			}
 			s.wantDestroys(c.destroys)

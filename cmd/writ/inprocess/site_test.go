@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -14,16 +15,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/inprocess"
+	"github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/internal/exampletest"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/exampletb"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -36,45 +41,78 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// A site is the examples' installation.
+// install changes to the folder of a new installation, in which web-1.writ destroys web-1.
+func install() (remove func()) {
+	t := new(exampletb.T)
+	s := inprocesstest.New(t)
+	t.Chdir(filepath.Dir(s.Config))
+	t.Check(os.WriteFile("web-1.writ", s.Sign(destroy(100)), 0o600))
+	return t.End
+}
+
+func destroy(vmid int) op.Intent {
+	return op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}}
+}
+
+// A site has a writ that destroys web-1.
 type site struct {
-	t           *testing.T
-	sim         *pvesim.Sim
-	dir, config string
-	writ        []byte
+	*inprocesstest.Site
+
+	t    *testing.T
+	dir  string
+	writ []byte
 }
 
-// newSite makes a site. Each hook sees a request before the host does, and returns false to drop it.
-func newSite(t *testing.T, hooks ...func(*http.Request) bool) *site {
-	s := &site{t: t, sim: exampletest.Cluster(), dir: must(os.MkdirTemp("", "writ"))} //nolint:usetesting // a socket needs a short path
-	t.Cleanup(func() { sitetest.NoError(t, os.RemoveAll(s.dir)) })
-	t.Cleanup(s.sim.Close)
-	host := s.sim.Handler()
-	server := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for _, passes := range hooks {
-			if !passes(r) {
-				return
-			}
+func newSite(t *testing.T) *site {
+	s := inprocesstest.New(t)
+	return &site{Site: s, t: t, dir: filepath.Dir(s.Config), writ: s.Sign(destroy(100))}
+}
+
+// withService runs a test on an open installation in a bubble, and then audits its ledger.
+func withService(t *testing.T, test func(*testing.T, *site, *inprocess.Service)) {
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newSite(t)
+		opened := s.open(inprocess.Options{Executor: forbidden(t)})
+		test(t, s, opened)
+		s.wantSound(opened)
+	})
+}
+
+// intercept lets a function see each request before the host does. It returns false to drop the request.
+func (s *site) intercept(passes func(*http.Request) bool) {
+	host := s.Sim.Handler()
+	proxy := bubbletest.Serve(s.t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if passes(r) {
+			host.ServeHTTP(w, r)
 		}
-		host.ServeHTTP(w, r)
 	}))
-	exampletest.WriteFiles(s.dir, s.sim, server.URL)
-	s.config, s.writ = filepath.Join(s.dir, "writ.yaml"), must(os.ReadFile(filepath.Join(s.dir, "web-1.writ")))
-	return s
+	s.configure(must(config.Load(s.Config, nil)).Host.Proxmox.URL, proxy.URL)
 }
 
-func (s *site) configure(old, with string) {
-	text := strings.Replace(string(must(os.ReadFile(s.config))), old, with, 1)
-	sitetest.NoError(s.t, os.WriteFile(s.config, []byte(text), 0o600))
+func (s *site) faultInDestroy(f cluster.Fault) *cluster.InjectedFault {
+	f.Method, f.Path = http.MethodDelete, "/nodes/*/qemu/100"
+	return must(s.Sim.Inject(f))
+}
+
+func (s *site) ledgerID() eventstore.LedgerID {
+	return eventstore.LedgerID(strings.TrimPrefix(must(signedop.Parse(s.writ)).UnverifiedDocument().Audience, "lab/"))
+}
+
+func (s *site) useDatabase(connection, instance string) {
+	s.configure("{embedded: {path: ledger}}", fmt.Sprintf("{eventstoredb: {connection: %q}}\ninstance: %s", connection, instance))
+}
+
+func (s *site) configure(old, with string) { s.edit("writ.yaml", old, with) }
+
+func (s *site) edit(name, old, with string) {
+	path := filepath.Join(s.dir, name)
+	sitetest.NoError(s.t, os.WriteFile(path, []byte(strings.Replace(string(must(os.ReadFile(path))), old, with, 1)), 0o600))
 }
 
 func (s *site) open(o inprocess.Options) *inprocess.Service {
 	s.t.Helper()
 	o.Log = cmp.Or(o.Log, io.Discard)
-	opened, err := inprocess.Open(s.t.Context(), s.config, o)
-	sitetest.NoError(s.t, err)
-	s.t.Cleanup(func() { sitetest.NoError(s.t, opened.Close()) })
-	return opened
+	return s.Open(o)
 }
 
 func (s *site) run(opened *inprocess.Service, want ...job.Outcome) job.Answer {
@@ -89,12 +127,12 @@ func (s *site) run(opened *inprocess.Service, want ...job.Outcome) job.Answer {
 func (s *site) wantDestroys(want int) {
 	s.t.Helper()
 	got := 0
-	for _, r := range s.sim.Requests() {
+	for _, r := range s.Sim.Requests() {
 		if r.Method == http.MethodDelete && strings.HasSuffix(r.Path, "/qemu/100") && r.Status != http.StatusUnauthorized {
 			got++
 		}
 	}
-	if _, exists := s.sim.Guest(100); got != want || exists != (want == 0) {
+	if _, exists := s.Sim.Guest(100); got != want || exists != (want == 0) {
 		s.t.Errorf("got %d destroys (the guest exists: %v), want %d", got, exists, want)
 	}
 }
@@ -103,7 +141,7 @@ func (s *site) wantDestroys(want int) {
 func (s *site) wantSound(opened *inprocess.Service) {
 	s.t.Helper()
 	sitetest.NoError(s.t, opened.Close())
-	served := must(service.Start(s.t.Context(), service.Options{Config: must(config.LoadToServe(s.config)), Log: slog.New(slog.DiscardHandler)}))
+	served := must(service.Start(s.t.Context(), service.Options{Config: must(config.LoadToServe(s.Config)), Log: slog.New(slog.DiscardHandler)}))
 	defer sitetest.Stop(s.t, served)
 	sitetest.NoError(s.t, served.Engine.AwaitLeadership(s.t.Context()))
 	if report := must(audit.Verify(s.t.Context(), audit.NewStoreReader(served.Store), audit.Options{})); !report.Sound {

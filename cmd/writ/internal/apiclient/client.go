@@ -47,10 +47,9 @@ func newHTTP(t *http.Transport) *http.Client {
 
 // A Reply is a service's answer: a problem or a body.
 type Reply struct {
-	Status     int
-	Body       []byte
-	Problem    *route.Problem
-	RetryAfter time.Duration
+	Status  int
+	Body    []byte
+	Problem *route.Problem
 }
 
 // Do sends one request, unless ctx comes from Insist. After an error it is unknown whether the service received it.
@@ -113,7 +112,7 @@ func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	if c.socket == nil {
 		return c.overNetwork(req)
 	}
-	resp, err := c.socket.send(req.Clone(req.Context()))
+	resp, err := c.socket.Do(req.Clone(req.Context()))
 	closed, unsent := errors.AsType[*closedSocketError](err)
 	switch {
 	case !unsent:
@@ -133,7 +132,7 @@ func (c *Client) overNetwork(req *http.Request) (*http.Response, error) {
 	if c.fallback == nil || !errors.Is(networkErr, syscall.ECONNREFUSED) {
 		return resp, networkErr
 	}
-	resp, err := c.fallback.send(req.Clone(req.Context()))
+	resp, err := c.fallback.Do(req.Clone(req.Context()))
 	if _, unsent := errors.AsType[*closedSocketError](err); unsent {
 		return nil, networkErr
 	}
@@ -142,9 +141,6 @@ func (c *Client) overNetwork(req *http.Request) (*http.Response, error) {
 
 func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply, error) {
 	r := Reply{Status: resp.StatusCode, Body: data}
-	if s, err := strconv.Atoi(resp.Header.Get("Retry-After")); err == nil && s > 0 && s <= 3600 {
-		r.RetryAfter = time.Duration(s) * time.Second
-	}
 	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 	switch {
 	case kind == "application/problem+json":
@@ -152,6 +148,7 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 		if err := json.Unmarshal(data, r.Problem); err != nil || r.Problem.Status != resp.StatusCode {
 			return Reply{}, fmt.Errorf("ask %s: the answer is not one of writ's (%s)", c.Base, resp.Status)
 		}
+		r.Problem.RetryAfter(int(route.RetryAfterIn(resp.Header).Seconds()))
 		_, encoded, _ := strings.Cut(path, "?")
 		query, _ := url.ParseQuery(encoded) // only used to quote a wrong value
 		for i, e := range r.Problem.Errors {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -42,6 +43,17 @@ func LocalAs(c *config.Config, person string) (*Client, error) {
 		service.socket = newSocket(c.SocketPath(), person)
 	}
 	return service, err
+}
+
+// OverSocket returns the public client for a person of the policy. It only uses the socket, and stops waiting once that is gone.
+func OverSocket(c *config.Config, person string) *client.Client {
+	onRetry := func(err error, _ time.Duration) error {
+		if errors.As(err, new(*closedSocketError)) {
+			return err
+		}
+		return nil
+	}
+	return &client.Client{URL: "http://localhost", HTTP: newSocket(c.SocketPath(), person), OnRetry: onRetry}
 }
 
 // At returns the flags for the service of a configuration, unless --url names another one.
@@ -112,8 +124,8 @@ func (e *closedSocketError) Error() string {
 	return fmt.Sprintf("no service listens at %s: start it, or restart it after an upgrade", e.path)
 }
 
-// send sends a request through the socket.
-func (s *socket) send(req *http.Request) (*http.Response, error) {
+// Do sends a request through the socket.
+func (s *socket) Do(req *http.Request) (*http.Response, error) {
 	req.URL.Scheme = "http"
 	req.URL.Host = "localhost"
 	req.Host = "localhost"

@@ -55,19 +55,5 @@ func (t transport) sendOnce(req *http.Request, body []byte) (*http.Response, err
 	if err != nil {
 		return nil, err
 	}
-	return nil, problemError{r.Problem, r.RetryAfter}
-}
-
-type problemError struct {
-	error
-
-	retryAfter time.Duration
-}
-
-func (e problemError) Unwrap() error { return e.error }
-
-// RetryAfter returns how long the service has asked a caller of [Client.API] to wait, or 0.
-func RetryAfter(err error) time.Duration {
-	p, _ := errors.AsType[problemError](err)
-	return p.retryAfter
+	return nil, r.Problem
 }

@@ -1,6 +1,7 @@
 package apiclient
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -33,11 +34,12 @@ func TestKeepIsOnlyRepeatedWithInsist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := new(outage)
 		c := &Client{Base: "http://writ.invalid", HTTP: &http.Client{Transport: service}}
-		if _, err := c.API().Keep(t.Context(), "qemu", 100, "needed"); RetryAfter(err) != 7*time.Second {
+		_, err := c.API().Keep(t.Context(), "qemu", 100, "needed")
+		if p, ok := errors.AsType[*route.Problem](err); !ok || route.RetryAfterIn(p.GetHeaders()) != 7*time.Second {
 			t.Errorf("got %v, want the problem with its Retry-After", err)
 		}
 		service.bodies = nil
-		_, err := c.API().Keep(Insist(t.Context(), &console.Console{Err: io.Discard}, "careful"), "qemu", 100, "needed")
+		_, err = c.API().Keep(Insist(t.Context(), &console.Console{Err: io.Discard}, "careful"), "qemu", 100, "needed")
 		if err != nil || len(service.bodies) != 2 || service.bodies[0] != service.bodies[1] {
 			t.Errorf("got %q and error %v, want the same body twice", service.bodies, err)
 		}

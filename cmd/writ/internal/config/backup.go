@@ -6,11 +6,12 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // Parse is Load for a configuration that isn't at its path yet.
 func Parse(path string, data []byte, environ []string) (*Config, error) {
-	text, err := files.DecodePlainText(data)
+	text, err := textfile.DecodePlain(data)
 	if err != nil {
 		return nil, fmt.Errorf("config %s: %w", path, err)
 	}

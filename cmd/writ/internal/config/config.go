@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // A Config is the configuration file. An environment variable overrides each key: WRIT_ and the key
@@ -31,6 +32,8 @@ type Config struct {
 	// Instance identifies this process among others that share the ledger. Default: the machine's
 	// name.
 	Instance string `yaml:"instance"`
+	// IgnoreEnvironment keeps variables from overriding this file, so that they can't lead a test to a real host or ledger.
+	IgnoreEnvironment bool `yaml:"ignore_environment"`
 
 	Store  Store  `yaml:"store"`
 	Policy Policy `yaml:"policy"`
@@ -169,6 +172,9 @@ func Load(path string, environ []string) (*Config, error) {
 
 // complete adds the environment to the keys of a file, and validates the result.
 func (c *Config) complete(path string, y *files.YAMLFile, version fs.FileInfo, environ []string) (*Config, error) {
+	if c.IgnoreEnvironment {
+		environ = nil
+	}
 	from, err := c.ApplyEnviron(environ)
 	if err != nil {
 		return nil, err
@@ -288,7 +294,7 @@ func checkFilledIn(path string) error {
 	if err != nil {
 		return nil // the caller reports the problem
 	}
-	text, err := files.DecodePlainText(data)
+	text, err := textfile.DecodePlain(data)
 	if err != nil {
 		return nil
 	}

@@ -42,7 +42,8 @@ func TestPathsAreRelativeToFile(t *testing.T) {
 
 func TestEveryKeyHasAVariable(t *testing.T) {
 	values := map[string]string{
-		"WRIT_AGENT": "lab2", "WRIT_INSTANCE": "b", "WRIT_STORE_EMBEDDED_PATH": "/l", "WRIT_STORE_VIEWS": "/v", "WRIT_POLICY_PATH": "/p",
+		"WRIT_AGENT": "lab2", "WRIT_IGNORE_ENVIRONMENT": "true",
+		"WRIT_INSTANCE": "b", "WRIT_STORE_EMBEDDED_PATH": "/l", "WRIT_STORE_VIEWS": "/v", "WRIT_POLICY_PATH": "/p",
 		"WRIT_LISTEN": "[::1]:9", "WRIT_TLS_CERT_FILE": "/c", "WRIT_TLS_KEY_FILE": "/k",
 		"WRIT_TOKENS":           "[{name: x, sha256: " + strings.Repeat("ab", 32) + ", scopes: [read, submit]}]",
 		"WRIT_HOST_PROXMOX_URL": "https://h:8006", "WRIT_HOST_PROXMOX_WEB_URL": "https://pve.example.org",

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdbserver"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // EventAccess configures who may connect, and how.
@@ -61,7 +62,7 @@ func (e EventAccess) Users() (map[string]esdbserver.Password, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := files.DecodeText(data)
+	text, err := textfile.Decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", e.PasswordFile, err)
 	}

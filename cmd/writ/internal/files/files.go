@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // Read reads a file of at most limit bytes.
@@ -36,7 +38,7 @@ func ReadText(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := DecodePlainText(data)
+	text, err := textfile.DecodePlain(data)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -52,7 +54,7 @@ func Holds(path, text string) bool {
 	if err != nil {
 		return false
 	}
-	held, err := DecodePlainText(data)
+	held, err := textfile.DecodePlain(data)
 	return err == nil && strings.TrimSpace(string(held)) == strings.TrimSpace(text)
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 const maxPublicKeyBytes = 64 << 10
@@ -67,7 +69,7 @@ func parseSSH2(text string) (key ssh.PublicKey, comment string, err error) {
 
 func parsePEMKey(data []byte) (ssh.PublicKey, error) {
 	var der []byte
-	if block, _ := pem.Decode(FirstPEM(data)); block != nil {
+	if block, _ := pem.Decode(textfile.FirstPEM(data)); block != nil {
 		der = block.Bytes
 	}
 	key, err := x509.ParsePKIXPublicKey(der)

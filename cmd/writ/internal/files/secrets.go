@@ -7,18 +7,18 @@ import (
 	"encoding/pem"
 	"fmt"
 	"strings"
-)
 
-const maxSecretFile = 4096
+	"github.com/writ-pve/writ/internal/textfile"
+)
 
 // ReadSecret reads a file with one secret on its first line. It strips line ends, but no spaces:
 // passwords may end in one.
 func ReadSecret(path string) ([]byte, error) {
-	data, err := Read(path, maxSecretFile)
+	data, err := Read(path, textfile.MaxSecret)
 	if err != nil {
 		return nil, err
 	}
-	text, err := DecodeText(data)
+	text, err := textfile.Decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("secret file %s: %w", path, err)
 	}
@@ -44,7 +44,7 @@ func ReadToken(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	token, err := DecodePlainText(secret)
+	token, err := textfile.DecodePlain(secret)
 	if err != nil {
 		return nil, fmt.Errorf("secret file %s: %w", path, err)
 	}
@@ -54,12 +54,12 @@ func ReadToken(path string) ([]byte, error) {
 // ReadPassphrases returns the possible passphrases in a file, the likeliest first. The key may have
 // been encrypted with the file's exact bytes, and an editor may have added a space.
 func ReadPassphrases(path string) ([][]byte, error) {
-	data, err := Read(path, maxSecretFile)
+	data, err := Read(path, textfile.MaxSecret)
 	if err != nil {
 		return nil, err
 	}
 	var meanings [][]byte
-	if text, err := DecodeText(data); err == nil {
+	if text, err := textfile.Decode(data); err == nil {
 		line, err := oneLine(path, text)
 		if err != nil {
 			return nil, err
@@ -153,8 +153,8 @@ func readPEM(path string) ([]byte, error) {
 	if _, err := x509.ParsePKCS8PrivateKey(data); err == nil {
 		return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: data}), nil
 	}
-	if text, err := DecodePlainText(data); err == nil {
-		data = FirstPEM(text)
+	if text, err := textfile.DecodePlain(data); err == nil {
+		data = textfile.FirstPEM(text)
 	}
 	if len(bytes.TrimSpace(data)) == 0 {
 		return nil, fmt.Errorf("read %s: the file is empty", path)

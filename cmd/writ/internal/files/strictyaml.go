@@ -19,6 +19,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // This file reads YAML files strictly: mistakes that other parsers ignore are errors with
@@ -72,8 +73,8 @@ func ReadYAML(path string, out any) (*YAMLFile, error) {
 	if err != nil {
 		return nil, err // it names the file
 	}
-	text, err := DecodePlainText(data)
-	if encoding, ok := errors.AsType[*EncodingError](err); ok {
+	text, err := textfile.DecodePlain(data)
+	if encoding, ok := errors.AsType[*textfile.EncodingError](err); ok {
 		return nil, &YAMLError{Path: path, Line: encoding.Line, Why: encoding.Why(), Hint: "save it as UTF-8"}
 	}
 	if err != nil {

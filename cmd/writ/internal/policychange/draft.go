@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // A draft is a policy file that differs from the policy in force. Its author may not want it loaded yet.
@@ -80,7 +81,7 @@ func (c *Change) moveAside() error {
 
 // keysLeftInDraft names the keys that the change retires, and that loading the draft would bring back.
 func (c *Change) keysLeftInDraft(after gate.PolicyDocument, now time.Time) (names []string) {
-	text, err := files.DecodePlainText(c.onDisk)
+	text, err := textfile.DecodePlain(c.onDisk)
 	if err != nil {
 		text = c.onDisk
 	}

@@ -10,11 +10,11 @@ import (
 	"io"
 	"os"
 	"time"
-	"unicode"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // ReadWrit reads and parses a writ file.
@@ -40,11 +40,11 @@ type File struct {
 
 // ReadFile reads a signed file of any kind.
 func ReadFile(path string) (*File, error) {
-	text, err := files.ReadText(path, 4*signedop.MaxEnvelopeBytes) // an editor may have saved it in another encoding
+	text, err := files.ReadText(path, textfile.MaxEnvelope)
 	if err != nil {
 		return nil, err
 	}
-	text = unwrapped(text)
+	text = textfile.Unwrap(text)
 	f, err := ParseFile(signedop.Restore(text))
 	switch {
 	case err == nil:
@@ -57,21 +57,6 @@ func ReadFile(path string) (*File, error) {
 			"not a copy of its text", path, err)
 	}
 	return nil, fmt.Errorf("read writ %s: %w", path, err)
-}
-
-// unwrapped removes what mails and chats add around and in the text. Spaces have no meaning there:
-// the signed content is in base64.
-func unwrapped(text []byte) []byte {
-	from, to := bytes.IndexByte(text, '{'), bytes.LastIndexByte(text, '}')
-	if from < 0 || to < from {
-		return text
-	}
-	return bytes.Map(func(r rune) rune {
-		if r == '>' || unicode.IsSpace(r) {
-			return -1
-		}
-		return r
-	}, text[from:to+1])
 }
 
 // ParseFile parses a signed file of any kind.

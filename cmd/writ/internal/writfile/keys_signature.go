@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // SignatureFlags say how to add a signature to a document: with a key, or one made elsewhere.
@@ -72,7 +73,7 @@ func (f *SignatureFlags) Fingerprint() string {
 // FingerprintOf returns that of a private key file, without asking for a passphrase, or "" if it can't be read.
 func FingerprintOf(path string) string {
 	data, _ := files.ReadText(path, MaxKeyFileBytes)
-	signer, err := ssh.ParsePrivateKey(files.FirstPEM(data))
+	signer, err := ssh.ParsePrivateKey(textfile.FirstPEM(data))
 	locked, _ := errors.AsType[*ssh.PassphraseMissingError](err)
 	switch {
 	case err == nil:
@@ -174,8 +175,8 @@ func readSignature(path string) ([]byte, error) {
 		return nil, err
 	}
 	text := data
-	if plain, err := files.DecodePlainText(data); err == nil {
-		text = files.FirstPEM(plain)
+	if plain, err := textfile.DecodePlain(data); err == nil {
+		text = textfile.FirstPEM(plain)
 	}
 	switch block, _ := pem.Decode(text); {
 	case len(bytes.TrimSpace(text)) == 0:

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // This file reads the keys that people sign with, from files or the ssh-agent, and creates new
@@ -82,7 +83,7 @@ func (f KeyFlags) Open(ctx context.Context, c *console.Console) (signedop.Signer
 }
 
 // MaxKeyFileBytes is larger than any private key file.
-const MaxKeyFileBytes = 64 << 10
+const MaxKeyFileBytes = textfile.MaxKey
 
 // OpenKey opens a private key file, and asks for its passphrase if necessary.
 func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile string, format signedop.Format) (signedop.Signer, error) {
@@ -93,7 +94,7 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 	if err != nil {
 		return nil, err
 	}
-	data = files.FirstPEM(data)
+	data = textfile.FirstPEM(data)
 	if isPrivateKey(data) { // otherwise its permissions aren't the problem
 		if err := checkPrivate(path); err != nil {
 			return nil, err

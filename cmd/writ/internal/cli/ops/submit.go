@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -208,7 +209,7 @@ func submit(ctx context.Context, c *apiclient.Client, d submission, wait time.Du
 	answer, err := c.API().SubmitIntent(ctx, d.Intent, d.Envelope, wait)
 	switch {
 	case errors.As(err, &out.Problem):
-		out.Code, out.Again = apiclient.ExitCodeOfProblem(out.Problem), apiclient.RetryAfter(err)
+		out.Code, out.Again = apiclient.ExitCodeOfProblem(out.Problem), route.RetryAfterIn(out.Problem.GetHeaders())
 	case err != nil:
 		out.Error, out.Code = err.Error(), apiclient.ExitCodeOfError(err)
 	default:

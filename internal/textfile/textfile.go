@@ -1,4 +1,5 @@
-package files
+// Package textfile decodes text files from any common editor, shell or spreadsheet.
+package textfile
 
 import (
 	"bytes"
@@ -10,8 +11,6 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 )
-
-// This file decodes text files from any common editor, shell or spreadsheet.
 
 // An EncodingError means that the encoding of a file is unknown. Guessing could silently change
 // names and secrets.
@@ -36,9 +35,9 @@ var (
 	errBinary = errors.New("this is not a text file: it holds NUL bytes")
 )
 
-// DecodeText converts UTF-8 and UTF-16, with or without a byte-order mark, to UTF-8, and all line ends
+// Decode converts UTF-8 and UTF-16, with or without a byte-order mark, to UTF-8, and all line ends
 // to line feeds. It changes nothing else.
-func DecodeText(data []byte) ([]byte, error) {
+func Decode(data []byte) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
 		return nil, errGzip
 	}
@@ -103,14 +102,44 @@ func plain(r rune) rune {
 	return r
 }
 
-// DecodePlainText is DecodeText for configuration, keys and signed files. It also replaces special spaces and
+// DecodePlain is Decode for configuration, keys and signed files. It also replaces special spaces and
 // removes invisible characters, so don't use it for passwords.
-func DecodePlainText(data []byte) ([]byte, error) {
-	text, err := DecodeText(data)
+func DecodePlain(data []byte) ([]byte, error) {
+	text, err := Decode(data)
 	if err != nil {
 		return nil, err
 	}
 	return bytes.Map(plain, text), nil
+}
+
+// Limits for files, in bytes. They leave room for UTF-16.
+const (
+	MaxSecret   = 4 << 10
+	MaxKey      = 64 << 10
+	MaxEnvelope = 256 << 10
+)
+
+// DecodeEnvelope is DecodePlain for a signed file, followed by Unwrap.
+func DecodeEnvelope(data []byte) ([]byte, error) {
+	if len(data) > MaxEnvelope {
+		return nil, fmt.Errorf("more than %d bytes, this can't be the right file", MaxEnvelope)
+	}
+	text, err := DecodePlain(data)
+	return Unwrap(text), err
+}
+
+// Unwrap removes what mails and chats add around and in a signed file. Spaces have no meaning there: the signed content is in base64.
+func Unwrap(text []byte) []byte {
+	from, to := bytes.IndexByte(text, '{'), bytes.LastIndexByte(text, '}')
+	if from < 0 || to < from {
+		return text
+	}
+	return bytes.Map(func(r rune) rune {
+		if r == '>' || unicode.IsSpace(r) {
+			return -1
+		}
+		return r
+	}, text[from:to+1])
 }
 
 func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {

@@ -1,4 +1,4 @@
-package files_test
+package textfile_test
 
 import (
 	"encoding/binary"
@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 func inUTF16(text string, order binary.AppendByteOrder) string {
@@ -32,7 +32,7 @@ func TestDecode(t *testing.T) {
 		"UTF-16, big-endian, no mark":   inUTF16(text, binary.BigEndian),
 		"with line ends of two systems": strings.Replace(text, "\n", "\r\n", 1),
 	} {
-		got, err := files.DecodeText([]byte(saved))
+		got, err := textfile.Decode([]byte(saved))
 		if err != nil || string(got) != text {
 			t.Errorf("%s: %q, %v; want %q", how, got, err, text)
 		}
@@ -41,8 +41,8 @@ func TestDecode(t *testing.T) {
 
 // The code page is unknown, and guessing could change a name or password.
 func TestDecodeRejectsCodePages(t *testing.T) {
-	_, err := files.DecodeText([]byte("a: 1\nname: Zo\xeb\n"))
-	var encoding *files.EncodingError
+	_, err := textfile.Decode([]byte("a: 1\nname: Zo\xeb\n"))
+	var encoding *textfile.EncodingError
 	if !errors.As(err, &encoding) || encoding.Line != 2 || encoding.Byte != 0xeb || !strings.Contains(err.Error(), "Windows-1252") {
 		t.Errorf("Windows-1252: %v", err)
 	}
@@ -50,7 +50,7 @@ func TestDecodeRejectsCodePages(t *testing.T) {
 		"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
 		"PK\x03\x04\x14\x00\x00\x00":    "not a text file",
 	} {
-		if _, err := files.DecodeText([]byte(saved)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := textfile.Decode([]byte(saved)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", saved, err, want)
 		}
 	}
@@ -58,10 +58,10 @@ func TestDecodeRejectsCodePages(t *testing.T) {
 
 func TestPlain(t *testing.T) {
 	const saved = "agent:\u00a0lab\n\u202f key:\u200b x\n"
-	if got, err := files.DecodePlainText([]byte(saved)); err != nil || string(got) != "agent: lab\n  key: x\n" {
+	if got, err := textfile.DecodePlain([]byte(saved)); err != nil || string(got) != "agent: lab\n  key: x\n" {
 		t.Errorf("%q, %v", got, err)
 	}
-	if got, err := files.DecodeText([]byte(saved)); err != nil || string(got) != saved {
+	if got, err := textfile.Decode([]byte(saved)); err != nil || string(got) != saved {
 		t.Errorf("a password: %q, %v", got, err)
 	}
 	for how, saved := range map[string]string{
@@ -71,12 +71,12 @@ func TestPlain(t *testing.T) {
 		"typed in Japanese":                                "key:\u3000x",
 		"out of a typeset page":                            "key:\u2009x",
 	} {
-		if got, err := files.DecodePlainText([]byte(saved)); err != nil || string(got) != "key: x" {
+		if got, err := textfile.DecodePlain([]byte(saved)); err != nil || string(got) != "key: x" {
 			t.Errorf("%s: %q, %v", how, got, err)
 		}
 	}
 	const emoji = "comment: 👨\u200d🎨"
-	if got, err := files.DecodePlainText([]byte(emoji)); err != nil || string(got) != emoji {
+	if got, err := textfile.DecodePlain([]byte(emoji)); err != nil || string(got) != emoji {
 		t.Errorf("an emoji of two: %q, %v", got, err)
 	}
 }
@@ -89,11 +89,11 @@ func TestDecodeRejectsDamagedUTF16(t *testing.T) {
 		"\xff\xfe\x18\xdca\x00",      // the other half
 		"\xfe\xff\x00a\xd8\x3d\x00b", // and in the middle, big-endian
 	} {
-		if got, err := files.DecodeText([]byte(saved)); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		if got, err := textfile.Decode([]byte(saved)); err == nil || !strings.Contains(err.Error(), "UTF-16") {
 			t.Errorf("%q: %q, %v", saved, got, err)
 		}
 	}
-	if got, err := files.DecodeText([]byte("\xff\xfe\xfd\xff")); err != nil || string(got) != "\ufffd" {
+	if got, err := textfile.Decode([]byte("\xff\xfe\xfd\xff")); err != nil || string(got) != "\ufffd" {
 		t.Errorf("a replacement character: %q, %v", got, err)
 	}
 }
@@ -105,7 +105,7 @@ func TestPEMKeepsEveryPart(t *testing.T) {
 	for _, text := range []string{
 		first + second, "Subject: one\n" + first + second + "\nRegards\n", "> " + strings.ReplaceAll(first+second, "\n", "\n> "),
 	} {
-		if got := string(files.FirstPEM([]byte(text))); got != first+second {
+		if got := string(textfile.FirstPEM([]byte(text))); got != first+second {
 			t.Errorf("of %q there is left %q", text, got)
 		}
 	}
@@ -113,7 +113,7 @@ func TestPEMKeepsEveryPart(t *testing.T) {
 
 func TestPEMOfDamagedFile(t *testing.T) {
 	const text = "-----END CERTIFICATE-----\nb25l\n-----BEGIN CERTIFICATE-----\nb25l\n"
-	if got, want := string(files.FirstPEM([]byte(text))), "-----BEGIN CERTIFICATE-----\nb25l\n\n"; got != want {
+	if got, want := string(textfile.FirstPEM([]byte(text))), "-----BEGIN CERTIFICATE-----\nb25l\n\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
