@@ -72,6 +72,8 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	switch {
 	case len(a.Keeps) > 0 && !lifted:
 		return job.Answer{}, ErrKept
+	case a.Declined:
+		return job.Answer{}, fmt.Errorf("%w: people have declined the same call before", ErrNotCovered)
 	case len(usable) == 0:
 		return job.Answer{}, fmt.Errorf("%w: none was added since people were asked for it", ErrNotCovered)
 	case waits:
@@ -126,6 +128,27 @@ func (d *Desk) histories(ctx context.Context, name string) ([]History, error) {
 		return nil, unavailable("%v; nothing was done", err)
 	}
 	return all, nil
+}
+
+// LiftsKeeps reports whether one of a client's active standing orders lifts all of some keeps, whichever classes it covers.
+func (d *Desk) LiftsKeeps(ctx context.Context, client string, keeps []Kept) (bool, error) {
+	orders, err := d.histories(ctx, client)
+	if err != nil {
+		return false, err
+	}
+	for _, h := range orders {
+		lifts, err := d.liftsAll(ctx, h, keeps)
+		if err != nil {
+			return false, err
+		}
+		if !lifts {
+			continue
+		}
+		if s, err := d.Get(ctx, h.Made.Order); err != nil || s.State == StateActive {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // liftsAll reports whether a standing order is on record, and lifts all of some keeps.

@@ -52,6 +52,8 @@ type ClientOp struct {
 	// Since is when people were asked to approve this op, which they haven't. Only standing orders
 	// that were added later apply. Zero: people were not asked.
 	Since time.Time
+	// Declined means that people have said no to the same op. No standing order applies, however new it is.
+	Declined bool
 	// Keeps bar the op. Only standing orders that lift all of them apply.
 	Keeps []Kept
 	// Click means that a person has clicked Remove. People see which guest they click on, so an order with undo

@@ -14,7 +14,7 @@ import (
 
 // This file decides whether a call joins an earlier order, is rejected, or starts a new order.
 
-// findOrRecordOrder returns the order that a call joins, or records a new one. It also sets call.refusal and call.askedAt.
+// findOrRecordOrder returns the order that a call joins, or records a new one. It also copies the precedent into the call.
 func (d *Desk) findOrRecordOrder(ctx context.Context, call *opCall) (Task, client.Meaning, error) {
 	var meaning client.Meaning
 	var earlier precedent
@@ -40,8 +40,7 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, call *opCall) (Task, clien
 	if decided.rejection != nil {
 		return Task{}, meaning, decided.rejection
 	}
-	call.refusal = earlier.refusal
-	call.askedAt = earlier.askedAt
+	call.refusal, call.askedAt, call.declined = earlier.refusal, earlier.askedAt, earlier.declined
 	if ordered, isNew := decided.event.(*client.Ordered); isNew {
 		return d.taskOfNewOrder(ctx, ordered), meaning, nil
 	}
@@ -62,15 +61,16 @@ func (call opCall) meaningIn(h *client.History, now time.Time) client.Meaning {
 
 // A precedent is what a client's earlier orders mean for a call with the same intent.
 type precedent struct {
-	open    Task        // that the call can join; zero if there is none
-	refusal op.Obstacle // see opCall
-	askedAt time.Time   // see opCall
+	open     Task        // that the call can join; zero if there is none
+	refusal  op.Obstacle // see opCall
+	askedAt  time.Time   // see opCall
+	declined bool        // see opCall
 }
 
 // findPrecedent searches the client's orders, newest first. It stops at the first one for the same call that has reached
 // people or a standing order, because all older ones had ended by then.
 func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) precedent {
-	p := precedent{askedAt: d.lastDecline(ctx, call, h, m, now)}
+	p := precedent{declined: d.wasDeclined(ctx, call, h, m, now)}
 	overtaken := false // a different call has reached people or a standing order since
 	for _, o := range h.OrdersOn(call.in.Target) {
 		if !call.matches(o) || o.Needless != call.needless {
@@ -111,9 +111,9 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 	return p
 }
 
-// lastDecline returns the askedAt of the same call if people have declined it, and it hasn't run since. Otherwise a tool would only
+// wasDeclined reports whether people have declined the same call, and it hasn't run since. Otherwise a tool would only
 // have to repeat its call until a standing order takes it.
-func (d *Desk) lastDecline(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) time.Time {
+func (d *Desk) wasDeclined(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) bool {
 	for _, o := range h.OrdersOn(call.in.Target) {
 		if !call.matches(o) || o.Needless {
 			continue
@@ -121,14 +121,14 @@ func (d *Desk) lastDecline(ctx context.Context, call opCall, h *client.History, 
 		p, err := d.progressOf(ctx, o)
 		switch before := p.task; {
 		case err != nil:
-			return o.At // people may have declined it
+			return true // people may have declined it
 		case before.isForEarlierGuest(m), before.isForEarlierRun(call.seen, now), host.Succeeded(before.Exit):
-			return time.Time{}
+			return false
 		case before.declined:
-			return before.askedAt
+			return true
 		}
 	}
-	return time.Time{}
+	return false
 }
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

@@ -94,6 +94,8 @@ type Config struct {
 	Clock    journal.Clock
 	// Rotations is standing.Desk.RotationsOf. Optional.
 	Rotations func(ctx context.Context, client string) ([]signedop.StandingOrder, error)
+	// LiftsKeeps is standing.Desk.LiftsKeeps; nil: no stop of a kept guest passes.
+	LiftsKeeps func(ctx context.Context, client string, keeps []standing.Kept) (bool, error)
 	// KeepWarning is standing.Desk.KeepWarning. Optional.
 	KeepWarning func(ctx context.Context, vmid int) string
 	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
@@ -313,6 +315,8 @@ type opCall struct {
 	// askedAt is when people were asked for the same, if they are still deciding or have refused it. Only
 	// standing orders that were added later can let it run.
 	askedAt time.Time
+	// declined: people have said no to the same, so only they can let it run.
+	declined bool
 	// delayedSince is when the call arrived, if this is a later try.
 	delayedSince time.Time
 	// after is the order that has to stop the guest first; empty if there is none.

@@ -54,10 +54,20 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	ctx, cancel = context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, recordWait))
 	defer cancel()
 	call := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
-	if k, err := d.keepOf(ctx, call); k != nil || err != nil {
+	if kept, err := d.isKeptFrom(ctx, call); kept || err != nil {
 		return false, err
 	}
 	return d.surelyMeans(ctx, call)
+}
+
+// isKeptFrom reports whether a call's guest has a keep that people haven't lifted for its client.
+func (d *Desk) isKeptFrom(ctx context.Context, call opCall) (bool, error) {
+	keeps, err := d.keepsOf(ctx, call)
+	if err != nil || len(keeps) == 0 || d.cfg.LiftsKeeps == nil {
+		return len(keeps) > 0, err
+	}
+	lifted, err := d.cfg.LiftsKeeps(ctx, call.by.Client, keeps)
+	return !lifted, err
 }
 
 // surelyMeans reports whether a tool means the guest that has the number now, and its call can't be a late one for another guest.

@@ -148,7 +148,7 @@ func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall
 		now := d.cfg.Clock.Now()
 		m = call.meaningIn(h, now)
 		earlier := d.findPrecedent(ctx, call, h, m, now) // a retry must not get past people who were asked for the same
-		call.refusal, call.askedAt = earlier.refusal, earlier.askedAt
+		call.refusal, call.askedAt, call.declined = earlier.refusal, earlier.askedAt, earlier.declined
 		created, _ = h.Begun(o.Intent.Target.Owner())
 	})
 	if o.Guest != nil && created.After(o.At) { // the client's next guest can look just like the one that it meant

@@ -57,7 +57,7 @@ func (d *Desk) orderStanding(ctx context.Context, call opCall, o *client.Order, 
 func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (verdict, error) {
 	a := standing.ClientOp{
 		Client: call.by.Client, Address: call.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: call.seen, Since: call.askedAt, Keeps: keeps,
-		Click: call.by.clicks() && call.in.Class == op.GuestDestroy, CalledAt: call.delayedSince,
+		Click: call.by.clicks() && call.in.Class == op.GuestDestroy, CalledAt: call.delayedSince, Declined: call.declined,
 	}
 	warning, inDoubt := "", m.Verdict != client.Means
 	if call.guest != nil {

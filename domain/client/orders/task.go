@@ -163,6 +163,9 @@ func (d *Desk) StopTask(ctx context.Context, name string, t Task) error {
 	if no, ok := errors.AsType[*RefusedError](err); ok && no.Reason == refusal.InFlight {
 		return refused("it has begun, and can't be stopped any more")
 	}
+	if errors.As(err, new(*UnavailableError)) {
+		return unavailable("the task may still run, so stop it again, or use writ decline: %v", err)
+	}
 	return convertRequestError(err)
 }
 

@@ -332,7 +332,7 @@ func (s *service) approvesAs(who string, r request.Request) {
 		request.Signature{Key: standingtest.Signer(who).Key().Fingerprint, Signature: signature})
 }
 
-// People were asked, and a standing order covers the call by now.
+// People were asked, and a standing order covers the call by now. That helps unless they have declined it.
 func TestANewStandingOrderCoversTheNextCall(t *testing.T) {
 	refuse := func(s *service) {
 		if _, err := s.requests.Withdraw(s.t.Context(), people, s.open()[0].Nonce, "no"); err != nil {
@@ -344,10 +344,10 @@ func TestANewStandingOrderCoversTheNextCall(t *testing.T) {
 		runs bool
 	}{
 		"while people are being asked": {then: []func(*service){(*service).allow}, runs: true},
-		"withdrawn since":              {then: []func(*service){(*service).allow, refuse}, runs: true},
-		"refused before":               {then: []func(*service){refuse, (*service).allow}, runs: true},
+		"withdrawn since":              {then: []func(*service){(*service).allow, refuse}},
+		"refused before":               {then: []func(*service){refuse, (*service).allow}},
 		"refused, and repeated before": {
-			then: []func(*service){refuse, func(s *service) { _, _ = s.call(op.GuestDestroy) }, (*service).allow}, runs: true,
+			then: []func(*service){refuse, func(s *service) { _, _ = s.call(op.GuestDestroy) }, (*service).allow},
 		},
 		"no standing order, refused": {then: []func(*service){refuse}},
 	} {
@@ -376,6 +376,27 @@ func TestANewStandingOrderCoversTheNextCall(t *testing.T) {
 	}
 }
 
+func TestDeclinedCallGoesToPeopleUnderANewStandingOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		s.makes()
+		if _, err := s.call(op.GuestDestroy); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.requests.Withdraw(t.Context(), people, s.open()[0].Nonce, "no"); err != nil {
+			t.Fatal(err)
+		}
+		clocktest.Pass(time.Hour + time.Minute)
+		s.allow()
+		if got, err := s.call(op.GuestDestroy); err != nil || got.Phase != orders.Waiting {
+			t.Fatalf("got %+v, %v", got, err)
+		}
+		if asked := string(s.open()[0].Document); !strings.Contains(asked, "have declined the same call") {
+			t.Errorf("approvers read %s", asked)
+		}
+	})
+}
+
 // A standing order that was there before does not overrule people.
 func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -401,7 +422,7 @@ func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 		clocktest.Pass(time.Hour)
 		for range 2 { // the tool can't get rid of the no by withdrawing its next request
 			got, err := s.call(op.GuestDestroy)
-			if err != nil || got.Phase != orders.Waiting || !strings.Contains(string(s.open()[0].Document), "since people were asked") {
+			if err != nil || got.Phase != orders.Waiting || !strings.Contains(string(s.open()[0].Document), "have declined the same call") {
 				t.Fatalf("after an hour: got %+v, %v", got, err)
 			}
 			if err := s.orders.Withdraw(t.Context(), standingtest.Client, got.Order.UPID); err != nil {
@@ -414,14 +435,14 @@ func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 // The service crashes at any append while a standing order replaces an open request. Then the guest
 // is restored, people approve the old request after all, and the client retries. Only one op runs.
 func TestACrashRunsNoIntentionTwice(t *testing.T) {
-	refusals, faults := []bool{false}, []storetest.Fault{storetest.DoneButFailed}
+	withdrawals, faults := []bool{false}, []storetest.Fault{storetest.DoneButFailed}
 	if slowtest.Wanted() {
-		refusals, faults = append(refusals, true), append(faults, storetest.Lost)
+		withdrawals, faults = append(withdrawals, true), append(faults, storetest.Lost)
 	}
-	for _, refused := range refusals {
+	for _, withdrawn := range withdrawals {
 		for _, fault := range faults {
 			for n, reached := 1, true; reached; n++ {
-				t.Run(fmt.Sprintf("refused %t, append %d, fault %d", refused, n, fault), func(t *testing.T) {
+				t.Run(fmt.Sprintf("withdrawn %t, append %d, fault %d", withdrawn, n, fault), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						s := newService(t)
 						s.makes()
@@ -445,8 +466,8 @@ func TestACrashRunsNoIntentionTwice(t *testing.T) {
 								}
 							}
 						})
-						if refused {
-							_, _ = s.requests.Withdraw(t.Context(), people, asked.Nonce, "a standing order covers it now")
+						if withdrawn {
+							_, _ = s.requests.Withdraw(t.Context(), request.Caller{Name: standingtest.Client}, asked.Nonce, "a standing order covers it now")
 						}
 						_, _ = s.call(op.GuestDestroy)
 						reached = appends >= n

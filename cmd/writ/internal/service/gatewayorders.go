@@ -40,6 +40,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Requests:        s.Desk,
 		Standing:        s.StandingDesk,
 		KeepWarning:     s.StandingDesk.KeepWarning,
+		LiftsKeeps:      s.StandingDesk.LiftsKeeps,
 		Rotations:       s.StandingDesk.RotationsOf,
 		Clock:           clock.System{},
 		Random:          newClaim,

@@ -1,0 +1,48 @@
+package installations
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/writ-pve/writ/domain/clocktest"
+)
+
+// Terraform stops a machine to change its memory.
+func TestToolStopsKeptGuestWhileItsKeepIsLifted(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.signAndAdd(alice, terms{client: tool, undo: shortUndo, limit: 20, validFor: year})
+		renew := func(args ...string) {
+			o := w.orders[len(w.orders)-1]
+			a := w.run(alice, "standing renew --yes --key "+w.keys[alice]+" "+o.id, args...)
+			if !w.addedBy(a.text, o.terms, alice, alice) {
+				w.T.Fatal(a.text)
+			}
+		}
+		for _, g := range w.guests[:2] { // a machine and a container
+			vmid := fmt.Sprint(g.VMID)
+			wantStop := func(when, client string, passes bool) {
+				w.Sim.PowerGuest(g.VMID, true)
+				clocktest.Pass(settling)
+				w.must(w.call(client, http.MethodPost, g.path()+"/status/stop", "", nil))
+				clocktest.Pass(settling)
+				if now, _ := w.Sim.Guest(g.VMID); now.Running == passes {
+					w.T.Errorf("%s, %s: the stop by %s has passed: %t", g, when, client, !passes)
+				}
+			}
+			wantStop("before the removal", driver, true)
+			w.removeAs(tool, g)
+			clocktest.Pass(settling)
+			w.mustRun("keep", vmid)
+			wantStop("kept", tool, false)
+			renew("--kept", vmid)
+			wantStop("lifted", tool, true)
+			wantStop("lifted for another client", driver, false)
+			renew()
+			wantStop("renewed without the guest", tool, false)
+			renew("--kept", vmid)
+			w.mustRun("keep", vmid)
+			wantStop("kept again", tool, false)
+		}
+	})
+}
