@@ -41,6 +41,8 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		case s.Guest == bin.StateWaiting && g.Wait.Failures >= triesOfGuest && !s.IsOverdue(now):
 			e.Kind, e.NeedsHost = Background, true // without a notice, because some nodes are off every night
 			e.Text, e.Remedy = name+" can't be checked in the recycle bin: "+g.Wait.Remark, "Remove the cause. writ keeps trying"
+		case g.Wait.LockedByBackup && now.Sub(g.Wait.At) < request.BackupPatience:
+			continue
 		case s.Guest == bin.StateLeaving && g.Wait.Failures >= triesOfGuest:
 			e.Kind, e.Notify, e.NeedsHost = Background, IfLasting, true
 			e.Text = name + " was kept, but still has the marks of the recycle bin: " + g.Wait.Remark

@@ -67,6 +67,8 @@ type Seen struct {
 	DiskChange string
 	// UsersAhead means that all other users of its disks were in the recycle bin when it was requested. Its plan omits those.
 	UsersAhead bool
+	// UserKept means that one of the other users of its disks was kept.
+	UserKept bool
 	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
 	HistoryLost string
 	Gap         bool

@@ -113,7 +113,7 @@ func (g Guest) judge(l Look) Event {
 	}
 	var change string
 	if g.State == StateEntering {
-		change = g.changedSinceRequest(seen.Observed)
+		change = g.ChangedSinceRequest(seen.Observed)
 	} else {
 		change = g.Changed(seen.Observed)
 	}

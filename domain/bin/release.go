@@ -67,7 +67,7 @@ func held(why string) Step { return Step{Do: Hold, Why: "its day has come, but i
 // changeIn returns the change that a survey shows; empty if there is none.
 //
 // Clones and other users that the approvers knew about, or that were in the recycle bin first, don't count as a change. They only
-// hold the guest, as they may be about to go too. New ones show that people use it.
+// hold the guest, as they may be about to go too. New ones show that people use it, and so do users that they have kept.
 func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 	isGuest := g.Order.Target.Guest != nil && survey.Found
 	if isGuest && !survey.Obstacles.Has(op.FieldProtection) {
@@ -75,7 +75,8 @@ func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 			return change
 		}
 	}
-	newlyShared := survey.Obstacles.Has(op.FieldUsers) && !plan.Obstacles.Has(op.FieldUsers) && !survey.UsersAhead
+	usersKnown := plan.Obstacles.Has(op.FieldUsers) || survey.UsersAhead
+	newlyShared := survey.Obstacles.Has(op.FieldUsers) && (!usersKnown || survey.UserKept)
 	isNew := func(clone string) bool { return !listsClone(plan, clone) }
 	newlyCloned := survey.Obstacles.Has(op.FieldClones) && slices.ContainsFunc(survey.Clones, isNew)
 	if survey.Obstacles.Has(op.FieldExpect) || newlyShared || newlyCloned {

@@ -183,8 +183,8 @@ func (d Disk) changeIn(listed *op.DisksSeen) string {
 	return ""
 }
 
-// changedSinceRequest is Changed before the wait has begun. Less is known then.
-func (g Guest) changedSinceRequest(seen op.Observed) string {
+// ChangedSinceRequest is Changed before the wait has begun. Less is known then.
+func (g Guest) ChangedSinceRequest(seen op.Observed) string {
 	o := g.Order
 	switch {
 	case o.Target.Guest == nil:

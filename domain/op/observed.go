@@ -305,8 +305,8 @@ func (f Facts) ForRecord() Facts {
 // DriveVolumes is a DriveSizes that also knows which volumes are attached.
 type DriveVolumes interface{ Attaches(volid string) bool }
 
-// HasTemporaryLock reports whether a backup, migration, snapshot or clone has locked the guest. A container that is being cloned
-// has the lock disk.
+// HasTemporaryLock reports whether a backup, migration, snapshot, clone or trim has locked the guest. A container that is being
+// cloned has the lock disk. A machine that is being cloned shows no lock: only its copy does.
 func (o Observed) HasTemporaryLock() bool {
-	return slices.Contains([]string{"backup", "migrate", "snapshot", "snapshot-delete", "clone", "disk"}, o.Lock)
+	return slices.Contains([]string{"backup", "migrate", "snapshot", "snapshot-delete", "clone", "disk", "fstrim"}, o.Lock)
 }

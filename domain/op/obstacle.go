@@ -9,16 +9,17 @@ import (
 
 // Fields of obstacles by which the service decides. Requests and ops on record name them, so they never change.
 const (
-	FieldStatus     = "status"     // of the guest
-	FieldProtection = "protection" // of the guest
-	FieldExpect     = "expect"     // what the signers expect; its members are named like expect.name
-	FieldLock       = "lock"       // of the guest
-	FieldLockWait   = "locked"     // a lock that a request waits out
-	FieldPending    = "pending"    // changes of a stopped virtual machine
-	FieldClones     = "clones"     // of the guest's disks
-	FieldAddress    = "address"    // of a successor, in the SDN
-	FieldLeftover   = "leftover"   // a disk that a destroy would leave behind
-	FieldUsers      = "users"      // other guests that use the guest's disks
+	FieldStatus     = "status"        // of the guest
+	FieldProtection = "protection"    // of the guest
+	FieldExpect     = "expect"        // what the signers expect; its members are named like expect.name
+	FieldLock       = "lock"          // of the guest
+	FieldLockWait   = "locked"        // a lock that a request waits out
+	FieldBackupWait = "locked.backup" // such a lock of a backup, which can take hours
+	FieldPending    = "pending"       // changes of a stopped virtual machine
+	FieldClones     = "clones"        // of the guest's disks
+	FieldAddress    = "address"       // of a successor, in the SDN
+	FieldLeftover   = "leftover"      // a disk that a destroy would leave behind
+	FieldUsers      = "users"         // other guests that use the guest's disks
 )
 
 // An Obstacle is something that stops an op. Only its field may decide anything. Records and the API hold it as one string,

@@ -187,8 +187,8 @@ func (d *Desk) leaderEpoch() (uint64, error) {
 		return 0, &UnavailableError{Why: fmt.Sprintf("this instance has halted, and is not the leader: %v; nothing was done", s.Suspended), Halted: true}
 	}
 	if !s.Leads {
-		why := fmt.Sprintf("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.DescribeLeader())
-		return 0, &UnavailableError{Why: why, Lasting: s.Leader != ""}
+		// This isn't Lasting: the leader may have died, and a standby can't tell that before it takes over.
+		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.DescribeLeader())
 	}
 	return s.Epoch, nil
 }

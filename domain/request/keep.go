@@ -90,18 +90,24 @@ func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest o
 	return d.showKept(ctx, h)
 }
 
-// Void is the engine's Void. If the nonce belongs to a request that has made a guest wait, it also keeps the guest.
+// Void is the engine's Void. If the nonce belongs to a request, it also voids that request's shutdown, and keeps a guest that waits.
 func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	unlock, err := d.lockNonce(ctx, n)
 	if err != nil {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error()}
 	}
-	a := d.cfg.Engine.Void(ctx, n, by, reason)
+	a := d.voidForCaller(ctx, n, by, reason)
 	unlock()
 	if a.Outcome != job.Voided && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
 		return a
 	}
 	h, err := Load(ctx, d.cfg.Store, n)
+	if err == nil && a.Outcome == job.Voided && h.Order.After != "" {
+		if stop := d.voidForCaller(ctx, h.Order.After, by, reason); stop.Outcome == job.Unavailable {
+			stop.Nonce, stop.State, stop.Detail = n, a.State, "it can't run, but its guest's shutdown still can: "+stop.Detail
+			return stop
+		}
+	}
 	withoutWait := err == nil && (h.State == "" || !h.hasWait())
 	if isCorrupt(err) || withoutWait {
 		return a
@@ -119,6 +125,17 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	}
 	detail := "it can't run, but its guest isn't kept yet: " + err.Error()
 	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: detail, Lasting: refusal.IsLasting(err)}
+}
+
+// voidForCaller is the engine's Void. Only the leader can end a claimed attempt, so a standby doesn't call that too late: it may be
+// about to take over, and would then run the op.
+func (d *Desk) voidForCaller(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	_, standby := d.leaderEpoch()
+	a := d.cfg.Engine.Void(ctx, n, by, reason)
+	if standby != nil && a.State == op.StateStarted {
+		a.Outcome, a.Detail, a.Lasting = job.Unavailable, standby.Error(), refusal.IsLasting(standby)
+	}
+	return a
 }
 
 // keepAfterVoid keeps the guest of a request whose nonce a caller has voided.

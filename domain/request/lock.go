@@ -2,8 +2,6 @@ package request
 
 import (
 	"context"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -19,16 +17,11 @@ const lockPause = 30 * time.Second
 
 // waitsOutLocks reports whether a request waits for a temporary lock. A stop only does that for the sake of a removal.
 func (d *Desk) waitsOutLocks(ctx context.Context, doc signedop.Document) bool {
-	if !isStop(doc) {
-		return doc.Class == op.GuestDestroy || doc.Class == op.SnapshotDelete
-	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	open, _, _ := d.Nonces(ctx, Query{State: StateOpen, Guest: strconv.Itoa(doc.Target.Owner()), Limit: MaxPage}) // in doubt, it ends
-	return slices.ContainsFunc(open, func(n op.Nonce) bool {
-		h, err := d.load(ctx, n)
-		return err == nil && h.Order.After == doc.Nonce && h.Order.Class == op.GuestDestroy
-	})
+	return isDeletion(doc) || d.removalAfter(ctx, doc).State == StateOpen // in doubt, a stop ends
+}
+
+func isDeletion(doc signedop.Document) bool {
+	return doc.Class == op.GuestDestroy || doc.Class == op.SnapshotDelete
 }
 
 func isStop(doc signedop.Document) bool {
@@ -36,34 +29,50 @@ func isStop(doc signedop.Document) bool {
 }
 
 func lockObstacle(seen op.Observed) op.Obstacle {
-	return op.Obstaclef(op.FieldLockWait, "the guest is locked (%s). An approved request waits for the lock to go, "+
-		"and then goes on by itself, unless it has expired", seen.Lock)
+	then := "and then goes on by itself, unless it has expired"
+	if seen.Lock == "snapshot" || seen.Lock == "snapshot-delete" {
+		then = "but snapshots change the guest. If the request ends because of that, make a new one"
+	}
+	return op.Obstaclef(op.FieldLockWait, "the guest is locked (%s). An approved request waits for the lock to go, %s", seen.Lock, then)
 }
 
 // A removal's document demands a shutdown that has succeeded, and so does the audit of every released version.
 const alreadyOff = "the guest is already off, so its removal can't follow this shutdown: request the removal again"
 
-// holdForGuest reports whether an approved request has to wait for its guest's lock. It also ends the shutdown of a guest that is
-// already off.
+// holdForGuest reports whether an approved request has to wait for its guest's lock. It also ends a shutdown that its removal
+// can't follow.
 func (d *Desk) holdForGuest(ctx context.Context, h History, o *op.Op) (bool, error) {
 	n := h.Made.Nonce
 	if entry := d.cachedRequest(n); entry.problem.On(op.FieldLockWait) && d.cfg.Clock.Now().Before(entry.submitAt) {
 		return true, nil
 	}
-	if !d.waitsOutLocks(ctx, h.Order) {
+	removal := d.removalAfter(ctx, h.Order)
+	if removal.State == "" && !isDeletion(h.Order) {
 		return false, nil
 	}
-	switch seen, err := d.keeper.ReadGuestBriefly(ctx, h.Order.Target); {
-	case err != nil: // the engine's attempt records that
-	case seen.HasTemporaryLock():
+	seen, err := d.keeper.ReadGuestBriefly(ctx, h.Order.Target) // the engine's attempt records an error
+	if err == nil && seen.HasTemporaryLock() && removal.End == nil {
+		why := lockObstacle(seen)
+		if seen.Lock == "backup" {
+			why.Field = op.FieldBackupWait
+		}
 		d.deferSubmit(n, d.cfg.Clock.Now().Add(lockPause))
-		d.hold(ctx, h, o, lockObstacle(seen))
+		d.hold(ctx, h, o, why)
 		return true, nil
-	case isStop(h.Order) && seen.Status == "stopped":
-		defer d.recheckAll()
-		return true, d.void(ctx, n, bin.ByStop, alreadyOff)
 	}
-	return false, nil
+	if removal.State == "" {
+		return false, nil
+	}
+	why := alreadyOff
+	if err != nil || seen.Status != "stopped" {
+		cause := d.whyBoundToFail(ctx, removal)
+		if cause == "" {
+			return false, nil
+		}
+		why = "the guest wasn't shut down, because its removal can't run: " + cause
+	}
+	defer d.recheckAll()
+	return true, d.void(ctx, n, bin.ByStop, why)
 }
 
 // withFate tells approvers what a lock, or a guest that is already off, means for their approval.

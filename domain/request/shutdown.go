@@ -1,8 +1,10 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -10,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // A request for a running guest consists of two: its shutdown, and the op that needs it stopped. The second names the nonce
@@ -107,7 +110,7 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 		why = op.Becausef("the guest's shutdown has failed: %s; make a new request", stop.Failed.Message)
 	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:
 		why = op.Becausef("the guest's shutdown has failed: %s; "+
-			"if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)
+			"make a new request, and add force_stop only if the guest ignores shutdowns", stop.Failed.Message)
 	case stop.State == op.StateSucceeded:
 		why = op.Becausef("%s %s did not stop this guest", stop.Started.Class, h.Order.After.Short())
 	case stop.State != op.Absent:
@@ -117,6 +120,67 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 		return op.Because(shutdownNotRecorded), true
 	}
 	return why, false
+}
+
+// removalAfter returns the removal for which a stop was requested, even if that has ended. It is zero if there is none, or if it
+// can't be found now: a view that is being rebuilt must not hold up every stop.
+func (d *Desk) removalAfter(ctx context.Context, stop signedop.Document) History {
+	if !isStop(stop) {
+		return History{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	nonces, _, _ := d.Nonces(ctx, Query{Guest: strconv.Itoa(stop.Target.Owner()), Limit: MaxPage})
+	for _, n := range nonces {
+		switch h, err := d.load(ctx, n); {
+		case err != nil:
+		case h.Order.After == stop.Nonce && h.Order.Class == op.GuestDestroy:
+			return h
+		case h.End != nil && h.Made.At.Before(stop.NotBefore): // the rest is older still
+			return History{}
+		}
+	}
+	return History{}
+}
+
+// whyBoundToFail returns why a removal wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass
+// between the request and its shutdown, in which the guest and the policy may change.
+func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
+	ctx, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), shortHostTimeout)
+	defer cancel()
+	p, _ := d.policy(ctx) // without it, the status predicts nothing
+	in, err := d.loader().Load(ctx, h.Made.Nonce)
+	if err != nil {
+		return ""
+	}
+	if facts, err := d.cfg.Host.Facts(ctx, h.Order.Target); err == nil {
+		in.Facts = facts
+	}
+	if s := StatusOf(in, p, d.cfg.Clock.Now()); s.IsOver() || s.Blocked {
+		return cmp.Or(s.Why, "it has ended")
+	}
+	doc := h.Order
+	if doc.Expect.WritID == string(doc.SetAside) { // the guest has no marks yet
+		doc.Expect.WritID = ""
+	}
+	doc.SetAside = ""
+	seen, found, err := d.observeFor(ctx, doc, h.Made.Plan, shortHostTimeout)
+	if err != nil || !seen.Found || seen.HasTemporaryLock() {
+		return ""
+	}
+	fatal := []string{op.FieldExpect, op.FieldProtection, op.FieldUsers}
+	if h.inBin() { // a guest that waits is only held by the others
+		fatal = []string{op.FieldExpect, op.FieldProtection}
+	} else if h.hasWait() {
+		fatal = []string{op.FieldExpect}
+	}
+	if i := found.Index(fatal...); i >= 0 {
+		return found[i].String()
+	}
+	if in.Guest.Request != h.Made.Nonce {
+		return ""
+	}
+	return in.Guest.ChangedSinceRequest(seen)
 }
 
 const waitsForShutdown = "it waits until the guest has been shut down"

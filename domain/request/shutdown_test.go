@@ -269,9 +269,9 @@ func TestOpRunsOnlyAfterItsShutdown(t *testing.T) {
 			}
 		}, request.StateWithdrawn},
 		"failed": {func(t *testing.T, w *world, stop request.Request) {
-			w.host.Change(105, func(g *op.Observed) { g.Name = "db-1" })
+			w.host.Change(105, func(g *op.Observed) { g.Lock = "rollback" })
 			w.approve(stop)
-			w.host.Change(105, func(g *op.Observed) { g.Name = "ci" })
+			w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
 		}, request.StateWithdrawn},
 	} {
 		t.Run(name, func(t *testing.T) {

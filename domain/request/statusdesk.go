@@ -82,7 +82,10 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 		}
 	}
 	if in.AwaitsShutdown {
-		in.Remark = d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)}).String()
+		why := d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)})
+		if in.Remark = why.String(); why.On(op.FieldBackupWait) {
+			in.Remark = why.Text
+		}
 	}
 	return in
 }

@@ -40,8 +40,7 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 	entering := h.hasWait() && (g.Request == "" || g.State == bin.StateEntering)
 	switch {
 	case entering && h.inBin() && in.Obstacle.Exists(): // its tool is waiting, and no approval would help
-		s.Why, s.RetryAt = in.Obstacle.String(), in.RetryAt
-		s.waitFor(NeedObstacle, h.Made.At, h.Made.At.Add(entryPatience))
+		in.addObstacle(s, h.Made.At, h.Made.At.Add(entryPatience))
 	case !approved:
 		s.waitFor(NeedApproval, h.Made.At, due)
 		if warning := host.OfflineWarning(h.Made.Plan); warning != "" {
@@ -66,11 +65,7 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 		if now.Before(due) {
 			since = latest(decided, in.ObstacleSince)
 		}
-		s.Why, s.RetryAt = in.Obstacle.String(), in.RetryAt
-		s.waitFor(NeedObstacle, since, due)
-		if in.Obstacle.On(op.FieldLockWait) {
-			s.Remedy = "Wait for the task that holds the lock, or decline the request. If no task is running, unlock the guest on its node"
-		}
+		in.addObstacle(s, since, due)
 	case in.Queued: // the search for its backup comes with its turn
 		s.WillRun, s.Why = in.Backup.Meets(s.Backup), "writ destroys one guest at a time on each storage"
 		s.waitFor(NeedQueue, due, due)
@@ -83,6 +78,17 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 		s.waitFor(NeedBackup, decided, due)
 	default:
 		in.addTurn(s, entering, now)
+	}
+}
+
+func (in *Streams) addObstacle(s *Status, since, due time.Time) {
+	s.Why, s.RetryAt = in.Obstacle.String(), in.RetryAt
+	if in.Obstacle.On(op.FieldBackupWait) {
+		s.Why, due = in.Obstacle.Text, latest(due, in.Request.newest()).Add(BackupPatience)
+	}
+	s.waitFor(NeedObstacle, since, due)
+	if in.Obstacle.On(op.FieldLockWait) {
+		s.Remedy = "Wait for the task that holds the lock, or decline the request. If no task is running, unlock the guest on its node"
 	}
 }
 

@@ -41,6 +41,8 @@ const findCause = "If this lasts, run writ doctor on the service's machine"
 const (
 	// copyPatience replaces the patience for tasks that copy or overwrite whole disks.
 	copyPatience = 12 * time.Hour
+	// BackupPatience is how long a backup's lock may hold a guest up before that needs attention.
+	BackupPatience = 24 * time.Hour
 	// entryPatience lets brief locks pass while a guest enters the recycle bin.
 	entryPatience = 30 * time.Second
 )

@@ -134,9 +134,17 @@ func (a *advance) run(ctx context.Context) error {
 func (a *advance) hold(ctx context.Context, s bin.Step) {
 	a.backOff(s)
 	if g := a.guest; g.State.Active() && s.Why != "" && ctx.Err() == nil && a.cfg.Desk.Halted() == nil {
-		found := journal.ObstacleFound{Nonce: g.Request, Why: s.Why, NeedsBackup: s.ForBackup}
+		found := journal.ObstacleFound{Nonce: g.Request, Why: a.obstacleOf(s).String(), NeedsBackup: s.ForBackup}
 		_ = journal.RecordObstacle(ctx, a.cfg.Store, a.cfg.Clock, found, g.At) // the leader's status names it, and the next try repeats this
 	}
+}
+
+// obstacleOf returns why a step holds the guest. Only a backup's lock has a field, because readers are patient with it.
+func (a *advance) obstacleOf(s bin.Step) op.Obstacle {
+	if seen := cmp.Or(a.look.Survey, a.look.Guest); s.Do == bin.Hold && seen != nil && seen.Lock == "backup" {
+		return op.Obstacle{Field: op.FieldBackupWait, Text: s.Why}
+	}
+	return op.Because(s.Why)
 }
 
 // postpone reschedules the guest if a step has to wait, and reports whether it did.

@@ -127,7 +127,7 @@ const (
 
 // backOff pauses a guest that can't move on, but not beyond the step's time, if that is still ahead.
 func (a *advance) backOff(s bin.Step) {
-	why, by, now := s.Why, s.At, a.cfg.Clock.Now()
+	why, by, now := a.obstacleOf(s), s.At, a.cfg.Clock.Now()
 	storages := a.suspectStorages(s)
 	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
@@ -135,7 +135,7 @@ func (a *advance) backOff(s bin.Step) {
 			longest = time.Minute // its tool is waiting, and a look records nothing
 		}
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
-			isNew := entry.failures == 0 || why != entry.why.String()
+			isNew := entry.failures == 0 || why != entry.why
 			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
 			if isNew {
 				entry.failures = firstSurveyPause
@@ -153,7 +153,7 @@ func (a *advance) backOff(s bin.Step) {
 		}
 		entry.failures++
 		entry.next = entry.retryAt
-		entry.why, entry.held = op.Because(why), !s.ForBackup
+		entry.why, entry.held = why, !s.ForBackup
 		entry.updateWatch(a.guest)
 	})
 }

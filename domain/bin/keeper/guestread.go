@@ -147,6 +147,7 @@ func (a *advance) survey(ctx context.Context) error {
 		requested := a.guest.Order.MadeAt
 		wasWaiting := user.OrderedAt.Before(requested) && (user.InBin() || user.At.After(requested))
 		survey.UsersAhead = survey.UsersAhead && wasWaiting
+		survey.UserKept = survey.UserKept || user.State == bin.StateLeaving || user.State == bin.StateKept
 	}
 	if err := a.checkSurveyedDisks(ctx, survey); err != nil {
 		return refusal.Unavailable("its day has come, but the disks of %s can't be checked: %v", a.guest.Name(), err)

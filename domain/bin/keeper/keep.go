@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -119,7 +120,19 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 		g, err = k.appendGuest(ctx, g, e)
 		return err
 	})
+	k.wakeHeldBy(g.Order.Target.Owner())
 	return g, err
+}
+
+// wakeHeldBy ends the pauses of the guests whose disks another guest uses. They must see its keep before people detach such a disk.
+func (k *Keeper) wakeHeldBy(vmid int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, entry := range k.guestCache {
+		if slices.Contains(entry.clones, vmid) {
+			entry.woken, entry.retryAt = true, time.Time{}
+		}
+	}
 }
 
 // whileKeeping calls do while no op has a target, or one of its volumes.

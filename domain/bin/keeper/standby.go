@@ -39,7 +39,11 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	case found.NeedsBackup:
 		return guestEntry{why: op.Because(found.Why), backup: &bin.Backup{At: found.At, Lacks: found.Why}}
 	case found.Why != "":
-		return guestEntry{why: op.Because(found.Why), held: true, heldAt: found.At}
+		why := op.DecodeObstacles([]string{found.Why})[0]
+		if !why.On(op.FieldBackupWait) { // see obstacleOf
+			why = op.Because(found.Why)
+		}
+		return guestEntry{why: why, held: true, heldAt: found.At}
 	case now.Sub(g.At) < leaderGracePeriod:
 		return guestEntry{}
 	}

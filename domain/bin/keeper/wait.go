@@ -32,6 +32,8 @@ type Wait struct {
 	Remark string
 	// Failures is how many tries in a row have not moved the guest on. Only the leader knows it.
 	Failures int
+	// LockedByBackup means that a backup's lock has held the guest at the last try.
+	LockedByBackup bool
 	// RetryAt is when the leader tries again after a failure, at the latest.
 	RetryAt time.Time
 	// ProtectedUntil is set while a kept guest stays protected against a lost request.
@@ -54,23 +56,24 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	entry := k.shownEntry(ctx, g)
 	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g), RetryAt: entry.retryAt}
 	w.Failures, w.Slip, w.Detaching = entry.failures, time.Duration(g.Slip)*time.Second, g.Detaching != nil
+	w.LockedByBackup = entry.why.On(op.FieldBackupWait)
 	if g.Began != nil {
 		w.Since = g.Began.Since
 	}
 	says := []string{g.Reason}
 	switch g.State { //nolint:exhaustive // the others have nothing to add
 	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
-		says = append(says, entry.why.String())
+		says = append(says, entry.why.Text)
 		if !entry.why.Exists() && entry.backup != nil {
 			says = append(says, entry.backup.Lacks)
 		}
 	case bin.StateDestroying:
-		says = append(says, entry.why.String())
+		says = append(says, entry.why.Text)
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
-		says = append(says, entry.why.String())
+		says = append(says, entry.why.Text)
 	case bin.StateLeaving:
-		says = append(says, entry.why.String())
+		says = append(says, entry.why.Text)
 		if entry.failures == 0 && !entry.woken {
 			w.ProtectedUntil = entry.next // only shown; bin.Next decides by the fences on record
 		}
@@ -107,7 +110,7 @@ func (k *Keeper) ProgressOf(ctx context.Context, g bin.Guest) Progress {
 	if entry.held && g.State != bin.StateDestroying {
 		p.Obstacle, p.Since, p.HasClones = entry.why, entry.heldAt, len(entry.clones) > 0
 	} else {
-		p.Remark = entry.why.String()
+		p.Remark = entry.why.Text
 	}
 	return p
 }

@@ -48,6 +48,7 @@ func TestOnlyDeletionsWaitOutALock(t *testing.T) {
 	}{
 		{op.GuestDestroy, "backup", true},
 		{op.GuestDestroy, "clone", true},
+		{op.GuestDestroy, "fstrim", true},
 		{op.SnapshotDelete, "migrate", true},
 		{op.SnapshotDelete, "snapshot", true},
 		{op.GuestDestroy, "rollback", false},
@@ -65,6 +66,9 @@ func TestOnlyDeletionsWaitOutALock(t *testing.T) {
 				if c.waits {
 					warning, outcome = "goes on by itself", request.OutcomeSucceeded
 				}
+				if c.lock == "snapshot" {
+					warning = "snapshots change the guest"
+				}
 				if got := w.Service.Desk.Obstacles(t.Context(), r).String(); !strings.Contains(got, warning) {
 					t.Errorf("approvers read %q", got)
 				}
@@ -75,6 +79,9 @@ func TestOnlyDeletionsWaitOutALock(t *testing.T) {
 				s := statusAfter(w, 20*time.Minute, r.Nonce)
 				if c.waits && (s.WaitsFor != request.NeedObstacle || !strings.Contains(s.Why, c.lock) || countEvents(w, op.TypeStarted) > 0) {
 					t.Errorf("got %+v after %d attempts", s, countEvents(w, op.TypeStarted))
+				}
+				if c.waits && s.IsOverdue(time.Now().Add(23*time.Hour)) == (c.lock == "backup") {
+					t.Errorf("it is overdue from %s", s.OverdueAt)
 				}
 				w.Sim.DropSnapshot(400, "vzdump")
 				setLock(w, "")
@@ -151,4 +158,27 @@ func TestOwnerOfADiskWaitsForItsUserInTheBin(t *testing.T) {
 			t.Errorf("got %+v", s)
 		}
 	})
+}
+
+func TestKeptUserOfADiskStrandsItsOwner(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for name, wait := range map[string]time.Duration{"before the owner's day": 0, "while the owner is held": 5 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newNASBin(t)
+				owner, _ := w.Sim.Guest(400)
+				w.Sim.EditGuest(911, map[string]string{"scsi5": owner.Disks[0]})
+				w.Remove(911)
+				w.Remove(400)
+				if wait > 0 {
+					w.Sim.EditGuest(911, map[string]string{"lock": "backup"})
+					clocktest.Pass(wait)
+				}
+				w.Keep(911)
+				if s := statusAfter(w, 2*time.Minute, lastCall(w)); s.Phase != request.PhaseStranded {
+					t.Errorf("got %+v", s)
+				}
+			})
+		})
+	}
 }

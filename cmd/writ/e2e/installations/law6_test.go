@@ -18,7 +18,7 @@ import (
 
 // An orderStatus is what a reader says about an order.
 type orderStatus struct {
-	Nonce, Phase, Outcome, Guest, Remedy string
+	Nonce, Phase, Outcome, Guest, Why, Remedy string
 
 	WaitsFor     string    `json:"waits_for"`
 	WillRun      bool      `json:"will_run"`

@@ -83,6 +83,9 @@ func (w *world) judgeWait(s orderStatus, before map[string]seenWait) {
 	}
 	w.seenWaits[s.Nonce] = wait
 	limit, limited := patience[s.WaitsFor]
+	if strings.Contains(s.Why, "locked (backup)") {
+		limit = 24 * time.Hour
+	}
 	namesIt := func(e entry) bool { return e.Kind == "overdue" && strings.Contains(e.Text, s.Nonce[:8]) }
 	switch late := time.Since(wait.since) - limit; {
 	case slices.Contains([]string{"day", "approval", "unfreeze"}, s.WaitsFor):

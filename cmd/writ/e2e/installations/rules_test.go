@@ -113,7 +113,7 @@ func (w *world) approveShutdown(d *dice) bool {
 	if event != "" {
 		w.lock(g, event)
 	}
-	if a = w.approveAs(person, r, g); event != "" && !strings.Contains(a.text, "goes on by itself") {
+	if a = w.approveAs(person, r, g); event != "" && !strings.Contains(a.text, "waits for the lock to go") {
 		w.breach("law 3, late shutdown", "the approver of %s wasn't told that it waits: %s", g, a.text)
 	}
 	w.pass(time.Duration(d.roll(300)) * time.Second)
