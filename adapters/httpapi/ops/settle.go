@@ -109,7 +109,7 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	ans := a.RecoveryEngine.Void(ctx, n, route.CallerFrom(ctx).Name, in.Body.Reason)
+	ans := a.RecoveryEngine.Void(ctx, n, route.CallerFrom(ctx).KeeperName(), in.Body.Reason)
 	if ans.Outcome != job.Voided {
 		return nil, tooLate(ans)
 	}

@@ -226,6 +226,7 @@ func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) (
 	return listWaiting(ctx, c)
 }
 
+// listWaiting returns the guests that wait or have an open request. It doesn't need the host.
 func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGuest, error) {
 	list, err := c.Bin(ctx)
 	if err != nil {
@@ -249,6 +250,12 @@ func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGues
 			add(open[i].Target, open[i].Name)
 		}
 	}
+	waiting := slices.Clone(all) // these win over their namesakes
+	for i := range open {
+		if _, err := writfile.FindGuest(waiting, open[i].Name); errors.Is(err, writfile.ErrNoSuchGuest) {
+			add(open[i].Target, open[i].Name)
+		}
+	}
 	return all, nil
 }
 
@@ -262,7 +269,8 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 		return op.Guest{Type: op.QEMU, VMID: vmid}, nil // without the host, a keep still declines the orders for that VMID
 	}
 	if err != nil {
-		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w\nTo list the guests there: writ bin", name, err)
+		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, has no open request, and %w\n"+
+			"Try its number, or list the guests in the bin: writ bin", name, err)
 	}
 	return found[0], nil
 }

@@ -42,8 +42,9 @@ Name several guests, or select them with --removed-by and --since. If one can't 
 still are, and the exit code is that of the first failure.
 
 Exit codes:
-  0  it is kept; after a lost request to destroy it, it stays protected for up to 15 minutes
-  1  the service could not be asked, the guest isn't in the recycle bin, or the command failed
+  0  it is kept, or only its open orders are declined: the first word says which. After a lost
+     request to destroy it, it stays protected for up to 15 minutes
+  1  the service could not be asked, there is nothing to keep or decline, or the command failed
   2  the command line is wrong
   3  too late: it is being destroyed
   5  refused, with the reason
@@ -108,7 +109,7 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 		case err != nil && p.Reason == route.InFlight:
 			return o, fmt.Errorf("%s; %w", p.Detail, err)
 		case err != nil:
-			return o, err
+			return o, fmt.Errorf("there is no open order that you can decline, and %w\n%s", err, voidAdvice)
 		case p.Reason == route.NotFound: // an older service lacks the route
 			o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again)
 		}
@@ -147,9 +148,11 @@ func isKept(w *requests.GuestWait) bool {
 	return state == bin.StateKept || staysProtected
 }
 
+const voidAdvice = "A signed writ file can still destroy it: to prevent that, run writ void FILE"
+
 // onlyDeclined reports whether a keep found that its guest didn't wait. Such a keep bars no signed writ.
 func onlyDeclined(r *requests.OpRequest) bool {
-	return r.Wait == nil && r.Status != nil && r.Status.Outcome == request.OutcomeDeclined
+	return r.Wait == nil && r.Status != nil && r.Status.Outcome != request.OutcomeKept
 }
 
 // keptText says what became of a guest that was kept for a reason.
@@ -157,8 +160,8 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
 	case onlyDeclined(r):
-		fmt.Fprintf(w, "kept: %s\nIt wasn't waiting, so writ has declined its open orders. Standing orders still cover other calls.\n"+
-			"A signed writ file can still destroy it: to prevent that, run writ void FILE.\n", name)
+		fmt.Fprintf(w, "declined: the open orders for %s\nThe guest wasn't waiting, so it isn't protected. "+
+			"Standing orders still cover other calls.\n%s.\n", name, voidAdvice)
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {

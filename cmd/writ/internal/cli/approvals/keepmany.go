@@ -202,6 +202,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 	var all outcomes
 	var failed []string
 	var kept []*requests.OpRequest
+	declined := 0
 	for _, g := range guests {
 		if ctx.Err() != nil {
 			return console.ErrInterrupted
@@ -209,6 +210,8 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		o := g.keep(ctx, c, reason)
 		if o.Code != console.ExitOK {
 			failed = append(failed, cmp.Or(g.name, strconv.Itoa(g.VMID)))
+		} else if onlyDeclined(o.Request) {
+			declined++
 		}
 		if o.Request != nil {
 			kept = append(kept, o.Request)
@@ -221,16 +224,22 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		}
 	}
 	if !a.JSON {
-		fmt.Fprintln(a.Out, keptSummary(len(guests), failed))
+		fmt.Fprintln(a.Out, keptSummary(len(guests), declined, failed))
 		warnOfRotations(a.Out, kept...)
 	}
 	return a.showOutcomes(all)
 }
 
-func keptSummary(guests int, failed []string) string {
-	if len(failed) > 0 {
-		return fmt.Sprintf("\n%d of %d kept. To try the rest again: writ keep %s", guests-len(failed), guests, strings.Join(failed, " "))
+func keptSummary(guests, declined int, failed []string) (summary string) {
+	if declined > 0 {
+		summary = fmt.Sprintf("\n%s protected: writ has only declined open orders.", console.Count(declined, "guest isn't", "guests aren't"))
 	}
-	return fmt.Sprintf("\n%s kept. Kept guests stay off until you start them. If a tool removed them, pause it first.",
-		console.Count(guests, "guest is", "guests are"))
+	switch kept := guests - declined - len(failed); {
+	case len(failed) > 0:
+		summary += fmt.Sprintf("\n%d of %d kept. To try the rest again: writ keep %s", kept, guests, strings.Join(failed, " "))
+	case kept > 0:
+		summary += fmt.Sprintf("\n%s kept. Kept guests stay off until you start them. If a tool removed them, pause it first.",
+			console.Count(kept, "guest is", "guests are"))
+	}
+	return summary
 }

@@ -115,3 +115,13 @@ func TestKeepGoesOnAfterMisspeltName(t *testing.T) {
 		t.Errorf("got %d and\n%s", code, out)
 	}
 }
+
+func TestKeepDoesNotCountDeclinedOrdersAsKept(t *testing.T) {
+	routes := morningRoutes()
+	routes["POST /v1/bin/qemu/101/keep"] = requests.OpRequest{Target: web1, Status: &request.Status{Outcome: request.OutcomeDeclined}}
+	out, code := keepWith(t, routes, "101", "102")
+	if code != 0 || !strings.HasPrefix(out, "declined: ") || keptIn(out) != "102" ||
+		!strings.Contains(out, "1 guest isn't protected") || !strings.Contains(out, "1 guest is kept") {
+		t.Errorf("got %d and\n%s", code, out)
+	}
+}

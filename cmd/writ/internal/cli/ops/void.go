@@ -38,7 +38,7 @@ Exit codes:
 			if reason == "" {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
 			}
-			c, err := f.Open()
+			c, err := f.NamingSudoer().Open()
 			if err != nil {
 				return err
 			}
