@@ -182,6 +182,6 @@ func whyNotLifted(keeps []standing.Kept) op.Obstacle {
 	}
 	k.Reason = text.Shorten(k.Reason, maxKeepReason)
 	guest := keeps[0].Guest
-	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}], or renew one with --kept %[3]d",
+	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}], or run writ standing renew ID --kept %[3]d",
 		whyKept(k), guest.Type, guest.VMID)
 }
