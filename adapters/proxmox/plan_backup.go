@@ -180,7 +180,7 @@ func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 		lacks = append(lacks, x.drivesNotIn(a)...)
 	case op.OtherGuest:
 		b.Kind = op.PlanOtherBackup
-		addNote(&b.PlanItem, "of another guest, "+describeGuest(a.Guest))
+		addNote(&b.PlanItem, op.NoteOtherGuest+describeGuest(a.Guest))
 	case op.Undecided:
 		addNote(&b.PlanItem, fmt.Sprintf("%s: of %s (%s)", op.NoteOwnerUnknown, describeGuest(a.Guest), marks))
 		lacks = append(lacks, x.drivesNotIn(a)...)

@@ -1,6 +1,7 @@
 package proxmox_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +63,9 @@ func TestRestoreWarnsOfDamagedOrForeignArchive(t *testing.T) {
 	}
 	if got, want := warningTitles(p), "The backup is damaged | The backup is of another guest | "; !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want it to begin with %q", got, want)
+	}
+	if got := p.Warnings()[1].Text; !regexp.MustCompile(`^It contains virtual machine "[\w-]+"\. That`).MatchString(got) {
+		t.Errorf("got %q, want the other guest's name", got)
 	}
 }
 

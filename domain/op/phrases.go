@@ -12,6 +12,8 @@ const (
 	// NoteOwnerUnknown and NoteOwnerUnchecked mark a backup that may be of an earlier guest with the same VMID.
 	NoteOwnerUnknown   = "can't tell whose it is"
 	NoteOwnerUnchecked = "not checked whose it is"
+	// NoteOtherGuest precedes the type and name of the guest that is in a backup.
+	NoteOtherGuest = "of another guest, "
 	// NoteWithout precedes the disks that a backup lacks.
 	NoteWithout = "WITHOUT "
 	// NoteRestored marks the backup that a restore uses.
@@ -23,6 +25,19 @@ const (
 // OwnerUnknown reports whether a backup may be of an earlier guest with the same VMID.
 func (i PlanItem) OwnerUnknown() bool {
 	return strings.Contains(i.Note, NoteOwnerUnknown) || strings.Contains(i.Note, NoteOwnerUnchecked)
+}
+
+// guestInside returns the type and name of the guest in a backup that is, or may be, of another guest; empty if it is unknown.
+func (i PlanItem) guestInside() string {
+	for note := range strings.SplitSeq(i.Note, "; ") {
+		for _, phrase := range []string{NoteOtherGuest, NoteOwnerUnknown + ": of "} {
+			if guest, found := strings.CutPrefix(note, phrase); found {
+				guest, _, _ = strings.Cut(guest, " (")
+				return guest
+			}
+		}
+	}
+	return ""
 }
 
 // Incomplete reports whether a backup lacks disks of its guest.

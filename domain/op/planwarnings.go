@@ -122,11 +122,15 @@ func (p Plan) archiveWarnings() (all []Warning) {
 		all = append(all, Warning{Title: "The backup is damaged", Text: "Its last verification failed."})
 	}
 	recordsVolumes := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.NotRestored != nil })
+	contains := ""
+	if guest := archive.guestInside(); guest != "" {
+		contains = "It contains " + guest + ". "
+	}
 	switch {
 	case archive.Kind == PlanOtherBackup:
-		all = append(all, Warning{Title: "The backup is of another guest", Text: "That guest takes this one's place."})
+		all = append(all, Warning{Title: "The backup is of another guest", Text: contains + "That guest takes this one's place."})
 	case archive.OwnerUnknown():
-		all = append(all, Warning{Title: "The backup may be of another guest", Text: "writ can't tell whose it is."})
+		all = append(all, Warning{Title: "The backup may be of another guest", Text: contains + "writ can't tell whose it is."})
 	case archive.Incomplete() && !recordsVolumes: // such as in the request of an earlier version
 		all = append(all, Warning{Title: "The backup is incomplete", Text: "It lacks a disk that the guest has, or had back then."})
 	}
