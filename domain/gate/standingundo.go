@@ -135,6 +135,15 @@ func CoverageObstacle(now time.Time, p *Policy, site Site, s Submission, facts o
 	if d.Reason == Standing {
 		return op.Obstacle{}
 	}
+	// Waiting for the limit doesn't help a target that the order never covers.
+	if d.Reason == LimitReached && len(s.Standing.Uses) > 1 {
+		unused := *s.Standing
+		unused.Uses = unused.Uses[len(unused.Uses)-1:]
+		s.Standing = &unused
+		if why := CoverageObstacle(now, p, site, s, facts); why.Exists() {
+			return why
+		}
+	}
 	return op.Because(cmp.Or(d.Detail, "it names no standing order"))
 }
 
