@@ -60,6 +60,9 @@ type Config struct {
 	Requests  Lister
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+	// OpsIn lists the ops on a guest that began since a time, and are in a state. It may lag behind the ledger.
+	// Optional: without it, readers don't learn of declined calls, or that another op has destroyed a request's guest.
+	OpsIn func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
 	// Unfinished lists at least the gateway's open calls and the ops in flight. Optional: without it, a keep doesn't decline them.
 	Unfinished func(ctx context.Context) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).

@@ -45,6 +45,8 @@ type Streams struct {
 	Halt      Hold        // of the whole service
 
 	ObstacleSince, RetryAt time.Time
+
+	destroyedBy op.Nonce // another op, which has destroyed the request's guest
 }
 
 // A Hold is something that stops an order. The zero value stops nothing.

@@ -30,6 +30,10 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 		s.WillRun, s.Blocked, s.Why = false, true, err.Error()
 		s.Remedy = "Decline it, and request it again if it is still wanted"
 	}
+	if in.destroyedBy != "" && !approved {
+		s.Blocked, s.Why = true, fmt.Sprintf("operation %.8s has destroyed its guest", string(in.destroyedBy))
+		s.Remedy = "Decline it, or let it expire"
+	}
 }
 
 // addNeed adds the first thing that a waiting order lacks. The times come from the ledger, so a restart doesn't reset them.

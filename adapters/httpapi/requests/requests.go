@@ -51,6 +51,9 @@ type OpRequest struct {
 	GuestWaits bool       `json:"guest_waits,omitzero" doc:"The target is a guest that waits for the day of another request outside the recycle bin, or belongs to one."`
 	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept before this request."`
 
+	LastNo        *LastNo `json:"last_no,omitempty" doc:"The newest keep of this guest, or decline of the same operation, that the caller may read. Only GET of one open request returns it."`
+	LastNoUnknown bool    `json:"last_no_unknown,omitzero" doc:"The earlier orders couldn't all be read, so last_no may be missing or outdated."`
+
 	Class  string     `json:"class" doc:"This member and the next five are for display in lists. Before signing, read their values from the document."`
 	Target ops.Target `json:"target"`
 	Name   string     `json:"name,omitempty" doc:"The name that the guest must have for the operation to run."`
@@ -81,6 +84,34 @@ type OpRequest struct {
 
 	GuestEntering    bool `json:"guest_entering,omitzero" doc:"The guest of guest_in_bin is only on its way into the recycle bin, and may still be running."`
 	UnknownRequester bool `json:"unknown_requester,omitzero" doc:"The role demands a second person, but the requester's login matches no one in the policy. So the requester's own approval would count."`
+}
+
+// A LastNo is an earlier decline or keep.
+type LastNo struct {
+	Outcome string    `json:"outcome" enum:"declined,kept"`
+	By      string    `json:"by,omitempty" doc:"The caller. Omitted if writ kept the guest because it was in use again."`
+	At      time.Time `json:"at"`
+	Reason  string    `json:"reason"`
+}
+
+// A noFinder is a desk that finds earlier declines and keeps.
+type noFinder interface {
+	LastNo(ctx context.Context, by request.Caller, r request.Request) (*request.No, error)
+}
+
+func (a *api) addLastNo(ctx context.Context, v *OpRequest, r request.Request) {
+	finder, ok := a.desk.(noFinder)
+	if !ok {
+		return
+	}
+	no, err := finder.LastNo(ctx, requester(ctx), r)
+	if v.LastNoUnknown = err != nil; no == nil {
+		return
+	}
+	v.LastNo = &LastNo{Outcome: string(request.OutcomeDeclined), By: no.By, At: no.At.UTC(), Reason: no.Reason}
+	if no.Kept {
+		v.LastNo.Outcome = string(request.OutcomeKept)
+	}
 }
 
 // An Approval describes a valid signature, without its bytes.

@@ -5,7 +5,7 @@ import { element, icon } from './element.js';
 import { time } from './time.js';
 import {
   askerText, capital, fullStop, guestState, holdText, lacksApproval, listText, named, newsText, orderText, outcomeOf, plain, questionText,
-  runsAt, targetText, underOrderOf, whyText,
+  runsAt, signersText, targetText, underOrderOf, whyText,
 } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
@@ -20,12 +20,13 @@ const row = ({ key, colour, sign, flag, title, href, about, inside, state, small
 
 // requestRow shows a request that waits for approvals, to the person who reads the page.
 function requestRow(r, me) {
-  const yours = r.may_sign.includes(me), signed = r.approvals.some(a => a.person === me);
+  const blocked = r.status?.blocked, yours = !blocked && r.may_sign.includes(me), signed = r.approvals.some(a => a.person === me);
   return row({
     key: r.nonce, href: `#/request/${r.nonce}`, ...lookOf(r, yours), title: named(orderText(r), r),
     about: [
       askedText(r),
-      !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`,
+      blocked ? '. It can’t run.' : !yours && r.may_sign.length > 0 &&
+        `. ${signed ? 'You approved it. ' : ''}It needs ${signersText(r.may_sign, r.needed - r.approvals.length)}.`,
     ],
     state: signedText(r),
     small: guestState(r) === 'stranded' ? 'Stranded'

@@ -5,7 +5,7 @@ import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
-import { fullStop, guestState, holdText, lacksApproval, noReason, runsAt, targetText } from './words.js';
+import { fullStop, guestState, holdText, lacksApproval, noReason, quotedReason, runsAt, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ status, missing, signed, needed }) {
@@ -190,6 +190,18 @@ export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
     !isLeaving(g) && (keep || again) && element('p', { class: 'buttons' }, keep, keep && again && ' ', again)));
 }
 
+/**
+ * lastNo says who has last declined the same, or kept the guest, and why.
+ * @param {{last_no?: {outcome: string, by?: string, at: string, reason: string}, last_no_unknown?: boolean}} request
+ */
+export const lastNo = ({ last_no: no, last_no_unknown: unknown }) => [
+  no && {
+    title: `${no.by ?? 'writ'} ${no.outcome === 'kept' ? 'kept this guest' : 'declined this'} before`,
+    more: `That was ${momentText(no.at)}${quotedReason(no.reason, ': ')}.`,
+  },
+  unknown && { title: 'People may have declined this before', more: 'writ can’t read all earlier orders now.' },
+].filter(Boolean);
+
 // earlierDecisions lists what an approver must know about a request's guest and requester, as titles with more text.
 export const earlierDecisions = r => [
   r.guest_in_bin && {
@@ -203,5 +215,6 @@ export const earlierDecisions = r => [
     more: 'Keeping the guest won’t bring back what this takes.',
   },
   r.unknown_requester && { title: `writ can’t tell who ${r.requested_by} is`, more: 'If it is you, let a second person approve.' },
-  r.kept_at && { title: 'The guest was kept before', more: `It was to go, and was kept ${momentText(r.kept_at)}.` },
+  r.kept_at && r.last_no?.outcome !== 'kept' &&
+    { title: 'The guest was kept before', more: `It was to go, and was kept ${momentText(r.kept_at)}.` },
 ].filter(Boolean);

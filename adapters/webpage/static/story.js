@@ -27,9 +27,10 @@ const tellers = {
         `which ${people(e.signers)} signed.`
         : `Enough people had approved: ${people(e.signers)}, as ${e.role}. Policy ${e.policy_serial} allows it.`,
   }],
-  OpLaunching: e => [
+  OpLaunching: (e, { signed }) => [
     {
-      text: e.target?.guest ? 'It was still the machine that they had signed for.' : 'Nothing had changed since they signed.',
+      text: !signed ? 'writ checked the target once more.'
+        : e.target?.guest ? 'It was still the machine that they had signed for.' : 'Nothing had changed since they signed.',
       exact: machineText(e.observed),
     },
     {
@@ -37,20 +38,24 @@ const tellers = {
       exact: `${e.request.method} ${e.request.path}${e.request.query ? `?${e.request.query}` : ''}`,
     },
   ],
-  OpTaskRunning: e =>
-    [{ text: e.adopted ? 'The answer was lost, and writ found the task.' : 'Proxmox VE started the task.', exact: e.upid }],
+  OpTaskRunning: e => [e.upid
+    ? { text: e.adopted ? 'The answer was lost, and writ found the task.' : 'Proxmox VE started the task.', exact: e.upid }
+    : { text: e.adopted ? 'No task is on record.' : 'Proxmox VE answered at once, without a task.' }],
   OpSucceeded: e => [{
     text: `${fullStop(e.evidence.reasons.join('; '))}${settledBy(e.resolution)}`,
     exact: e.residue?.length > 0 ? `left behind: ${e.residue.join(', ')}` : '',
     colour: 'final',
   }],
-  OpFailed: e => [e.kind === 'precondition' && e.effect === 'none' && obstaclesIn(e.message).some(isUnexpected)
-    ? { text: 'writ looked before it acted, found something else than people had signed for, and sent nothing.', colour: 'safe' }
+  OpFailed: (e, { signed }) => [e.kind === 'precondition' && e.effect === 'none' && obstaclesIn(e.message).some(isUnexpected)
+    ? {
+      text: `writ looked before it acted, found something else than ${signed ? 'people had signed for' : 'expected'}, and sent nothing.`,
+      colour: 'safe',
+    }
     : {
       text: `${failures[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
       exact: e.log_tail?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
-  OpVoided: (e, kept) =>
+  OpVoided: (e, { kept }) =>
     [{ text: isCaller(e.voided_by)
       ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.`
       : `${fullStop(e.reason)} It can never run.` }],
@@ -65,7 +70,8 @@ const tellers = {
 
 // storyOf returns what happened in an operation, in order. `kept` says that its end has kept a guest.
 export const storyOf = (events, kept) => events.flatMap(({ at, type, data, revision }) => {
-  const lines = (data && tellers[type]?.(data, kept)) || [{ text: `${type}, which this page can’t read.` }];
+  const signed = events.some(e => e.type === 'OpStarted' && e.data?.signers?.length > 0 && !e.data.standing);
+  const lines = (data && tellers[type]?.(data, { kept, signed })) || [{ text: `${type}, which this page can’t read.` }];
   return lines.map((line, i) => ({ at, key: `${revision}.${i}`, ...line }));
 });
 

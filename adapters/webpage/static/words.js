@@ -228,6 +228,16 @@ export const countText = (n, one, many) => `${numbers[n] ?? n.toLocaleString('en
 export const listText = (names, last = 'and') =>
   names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${last} ${names.at(-1)}`;
 
+/**
+ * signersText says whose signatures are missing, such as "alice or bob", or "2 of alice, bob and carol".
+ * @param {string[]} people who may sign
+ * @param {number} missing how many of them must
+ */
+export function signersText(people, missing) {
+  if (missing <= 1) return listText(people, 'or');
+  return missing < people.length ? `${missing} of ${listText(people)}` : listText(people);
+}
+
 // underOrderOf names the people whose standing order allowed an operation. They have not approved the operation itself.
 export const underOrderOf = people => people?.length > 0 ? `under ${listText(people)}’s standing order` : 'under a standing order';
 

@@ -66,7 +66,7 @@ export async function show(place, [number, order], context) {
         others.length > 0 && element('section', { key: 'others' }, element('h2', {}, 'Other guests with this number'),
           others.map(s => element('p', {},
             element('a', { href: `#/guest/${vmid}/${s.orders[0] ?? s.entries[0].at}` }, s.name || `Guest ${vmid}`),
-            s.gone_at && `, gone since ${dayText(new Date(s.gone_at))}`)))),
+            s.gone_at && `, gone by ${dayText(new Date(s.gone_at))}`)))),
       guest && element('aside', {},
         element('section', {}, element('h2', {}, 'Now'),
           factList([...guestFacts(guest), ['Backup', plan && backupFact(plan)], ['Snapshots', plan && snapshotsText(plan)]]),

@@ -45,7 +45,8 @@ export async function show(place, _params, context) {
 
   function draw() {
     const { requests, next } = asked;
-    const yours = requests.filter(r => lacksApproval(r) && r.may_sign.includes(me)).sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
+    const yours = requests.filter(r => lacksApproval(r) && !r.status?.blocked && r.may_sign.includes(me))
+      .sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
     const others = requests.filter(r => !yours.includes(r) && (lacksApproval(r) || !r.set_aside)); // the recycle bin shows the rest
     const unsettled = recovery.ops.filter(o => o.indeterminate || o.corrupt);
     const running = recovery.ops.filter(o => !unsettled.includes(o));

@@ -14,11 +14,12 @@ import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
-import { earlierDecisions, keeper, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
+import { earlierDecisions, keeper, lastNo, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
   askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText,
-  missingApprovals, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, targetText, underOrderOf, whyText,
+  missingApprovals, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, signersText, targetText, underOrderOf,
+  whyText,
 } from '../words.js';
 
 export async function show(place, [nonce], context) {
@@ -68,7 +69,7 @@ export async function show(place, [nonce], context) {
     request = asSigned(now, order);
     policy = rules;
     stay = bin?.guests.find(g => g.nonce === nonce);
-    next = open.requests.filter(r => r.nonce !== nonce && r.may_sign.includes(me));
+    next = open.requests.filter(r => r.nonce !== nonce && !r.status?.blocked && r.may_sign.includes(me));
     draw();
     return (isSubmitted(request) && isRunning(opOf(request))) ||
       request.obstacles?.length > 0; // people remove obstacles on the host
@@ -158,7 +159,7 @@ export async function show(place, [nonce], context) {
       headline: newsText(op, unknown),
       lead: running ? `${haveApproved()} It goes on, and you can close this page.`
         : unknown ? ['The outcome is unknown. ', element('a', { href: `#/settle/${nonce}` }, 'Settle it')]
-        : named(whyText(op, request.name), request) || `It was done ${relativeText(Date.parse(op.since))}.`,
+        : named(whyText(op, request.name), request) || `Its outcome was recorded ${relativeText(Date.parse(op.since))}.`,
       body: [steps(request, op), element('p', { key: 'story' }, element('a', { href: `#/op/${nonce}` }, 'Everything that happened'))],
     };
   }
@@ -286,6 +287,8 @@ const waitsFor = ({ status, why }) =>
 function warnings(request, guest, fresh, signed) {
   const { plan, obstacles = [] } = request;
   return warningNote(request, [
+    !signed && request.status?.blocked && { title: 'An approval won’t help', more: fullStop(request.status.why) },
+    ...lastNo(request),
     ...planWarnings(fresh ?? plan),
     ...obstacles.map(o => {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
@@ -374,7 +377,7 @@ const howSigned = a => a.off_web ? ', in a terminal' : ', with a passkey';
 // approvals lists who has approved an open request, and who still can.
 function approvals(request, me) {
   const { approvals, may_sign: may, needed, why, expires_at: end } = request, missing = missingApprovals(request);
-  const who = listText(may.includes(me) ? ['you', ...may.filter(person => person !== me)] : may, 'or');
+  const who = signersText(may.includes(me) ? ['you', ...may.filter(person => person !== me)] : may, needed - approvals.length);
   const count = missingText({ missing, needed, signed: approvals.length });
   return [
     approvals.map(a => element('p', { key: a.key }, `${a.person}, `, time(a.at, 'within'), howSigned(a))),
@@ -435,7 +438,8 @@ export function standing(request, order, policy, session) {
   const role = policy.roles.find(r => r.name === order.signed.role);
   if (!local && !request.may_sign.includes(me)) {
     if (signed.has(me)) {
-      return { why: `You have approved.${request.may_sign.length > 0 ? ` It needs ${listText(request.may_sign, 'or')}.` : ''}` };
+      const others = signersText(request.may_sign, request.needed - signed.size);
+      return { why: `You have approved.${others && ` It needs ${others}.`}` };
     }
     if (alike(order.signed.requested_by, me) && !role?.requester_counts) return { why: 'You requested this, so others must approve it.' };
     if (!role?.holders.includes(me)) return { why: `People approve this as ${order.signed.role}, and you don’t hold that role.` };

@@ -14,6 +14,8 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 const (
@@ -38,7 +40,7 @@ func TestRequestOnAPhone(t *testing.T) {
 		}
 	}, emptyPolicy, "alice", "bob")
 	s.Behind.Store(int64(time.Minute)) // so that the cluster's list knows the guests
-	for _, vmid := range []int{101, 102, 103, 104, 105, 106, 111, 112} {
+	for _, vmid := range []int{101, 102, 103, 104, 105, 106, 111, 112, 113, 114} {
 		s.addGuest(pvesim.Guest{
 			Kind: pvesim.QEMU, VMID: vmid, Name: "shop-frontend-02", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""},
 		})
@@ -90,6 +92,19 @@ func TestRequestOnAPhone(t *testing.T) {
 	})
 	s.part("only the signed bytes say what happens", func(*testing.T) { readsOnlySignedBytes(bob, alice.requestsDestroy(104, false)) })
 	s.part("a successor may lose its address", func(*testing.T) { s.warnsOfSuccessor(alice, bob) })
+	s.part("it was declined before", func(t *testing.T) {
+		_, err := s.Service.Desk.Withdraw(t.Context(), request.Caller{Name: "carol", Voids: true},
+			op.Nonce(alice.requestsDestroy(113, false)), "legal hold")
+		s.must(err)
+		again := alice.requestsDestroy(113, false)
+		bob.isOnAPhone()
+		for name, nonces := range map[string]string{"request": again, "together": alice.requestsDestroy(114, false) + "," + again} {
+			bob.open("/#/" + name + "/" + nonces)
+			bob.sees("carol declined this before", "legal hold")
+			bob.seesAtOnce(".head + .note.look")
+			bob.looks(name)
+		}
+	})
 }
 
 // requestsDestroy requests a destroy with the usual reason, and returns its nonce.

@@ -96,6 +96,12 @@ func (l *Ledger) assemble(ctx context.Context) error {
 			}
 			return status.New(statuses.Runner).OnGuest(ctx, vmid, since)
 		},
+		OpsIn: func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error) {
+			if err := statuses.build(); err != nil {
+				return nil, err
+			}
+			return status.New(statuses.Runner).InState(ctx, state, vmid, since)
+		},
 		Guests: func(ctx context.Context) ([]string, error) {
 			if err := waiting.build(); err != nil {
 				return nil, err

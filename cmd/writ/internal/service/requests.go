@@ -41,7 +41,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
 		},
 		Ended: orderview.Reader(s.views.orders, s.Store),
-		InBin: s.views.bin.Current, Unfinished: s.unfinished,
+		InBin: s.views.bin.Current, Unfinished: s.unfinished, OpsIn: status.New(s.views.statuses).InState,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,

@@ -9,10 +9,10 @@ import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
-import { burstsOf, earlierDecisions, isLeaving, keptText, missingText, rotationWarning } from '../static/stay.js';
+import { burstsOf, earlierDecisions, isLeaving, keptText, lastNo, missingText, rotationWarning } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
-import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, comingDay, fateText, whyText } from '../static/words.js';
+import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, comingDay, fateText, signersText, whyText } from '../static/words.js';
 
 const known = JSON.parse(readFileSync(new URL('../known.json', import.meta.url)));
 const vm = { target: { node: 'pve1', guest: { type: 'qemu', vmid: 105 } }, name: 'web-3' };
@@ -128,6 +128,28 @@ test('approvers read earlier decisions about a guest', () => {
   const titles = earlierDecisions({ ...vm, guest_in_bin: true, kept_at: '2027-01-06T09:00:00Z' }).map(d => d.title);
   assert.deepEqual(titles, ['web-3 is in the recycle bin', 'The guest was kept before']);
   assert.deepEqual(earlierDecisions({ ...vm, guest_waits: true }).map(d => d.title), ['web-3 waits for the day of another request']);
+});
+
+test('approvers read the last no', () => {
+  const at = '2027-01-06T09:00:00Z', kept = { ...vm, kept_at: at, last_no: { outcome: 'kept', by: 'carol', at, reason: 'legal hold' } };
+  assert.deepEqual(lastNo(vm), []);
+  assert.match(Object.values(lastNo(kept)[0]).join(), /carol kept.*\d.*legal hold/);
+  assert.deepEqual(earlierDecisions(kept), []);
+  assert.equal(lastNo({ last_no_unknown: true }).length, 1);
+});
+
+test('the page says how many people must sign', () => {
+  assert.deepEqual([1, 2, 3].map(n => signersText(['a', 'b', 'c'], n)), ['a, b or c', '2 of a, b and c', 'a, b and c']);
+});
+
+test('a story only has the signatures and tasks that are on record', () => {
+  const told = (claim, task) => storyOf([
+    { type: 'OpStarted', data: claim }, { type: 'OpLaunching', data: { ...vm, request: {} } }, { type: 'OpTaskRunning', data: task },
+  ]).map(line => line.text).join(' ');
+  const signers = [{ person: 'bob' }];
+  assert.match(told({ signers }, { upid: 'UPID:pve1' }), /signed for.*started the task/);
+  assert.doesNotMatch(told({ keyless: true }, { upid: '' }), /signed for|the task/);
+  assert.doesNotMatch(told({ signers, standing: { order: 'abc' } }, { upid: '', adopted: true }), /signed for|the task/);
 });
 
 test('guests in the recycle bin', () => {

@@ -184,7 +184,7 @@ func (s *status) countRunning(queue ops.Recovery) {
 func (s *status) addRequests(open []requests.OpRequest) {
 	for _, r := range open {
 		switch {
-		case !r.OrderStatus().LacksApprovals():
+		case !r.OrderStatus().LacksApprovals(), r.OrderStatus().Blocked:
 		case s.Person == "" || slices.Contains(r.MaySign, s.Person):
 			s.ToApprove = append(s.ToApprove, r)
 		default:

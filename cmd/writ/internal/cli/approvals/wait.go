@@ -1,6 +1,7 @@
 package approvals
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -79,6 +80,9 @@ func guestText(w io.Writer, r *requests.OpRequest) {
 
 // warnOfGuest prints what people have decided about the guest of an open request before.
 func warnOfGuest(w io.Writer, r *requests.OpRequest) {
+	if r.IsWaiting() {
+		warnOfLastNo(w, r)
+	}
 	var notes []string
 	switch {
 	case r.GuestWaits:
@@ -98,11 +102,25 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. "+
 			"If it is you, leave the approval to a second person.", r.RequestedBy))
 	}
-	if !r.KeptAt.IsZero() {
+	if !r.KeptAt.IsZero() && (r.LastNo == nil || r.LastNo.Outcome != kept) {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
 	if r.IsWaiting() {
 		writfile.PlanTexts(w, "NOTE, the service says:", append(notes, planWarnings(r)...))
+	}
+}
+
+func warnOfLastNo(w io.Writer, r *requests.OpRequest) {
+	if no := r.LastNo; no != nil {
+		did := "declined this"
+		if no.Outcome == kept {
+			did = "kept this guest"
+		}
+		title := fmt.Sprintf("WARNING: %s %s on %s, the service says:", console.OneLine(cmp.Or(no.By, "writ")), did, console.Time(no.At))
+		writfile.PlanTexts(w, title, []string{console.OneLine(no.Reason)})
+	}
+	if r.LastNoUnknown {
+		fmt.Fprint(w, "\n  WARNING: people may have declined this before. writ can't read all earlier orders now.\n")
 	}
 }
 
