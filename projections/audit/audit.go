@@ -67,6 +67,7 @@ type Observed struct {
 	Writ *signedop.Unverified
 
 	decoded op.Event // nil unless it is an op's
+	claim   *pastClaim
 }
 
 // PolicyDigest identifies a policy, independent of its file's layout.

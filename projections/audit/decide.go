@@ -57,9 +57,11 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 	if p == nil {
 		return
 	}
-	d := w.claimDecision(ev, p.policy, e, sub, e.At, s)
+	at := e.At
+	d := w.claimDecision(ev, p.policy, e, sub, at, s)
 	if !d.Allowed() {
-		d = w.claimDecision(ev, p.policy, e, sub, e.At.Add(-claimDelay), s)
+		at = at.Add(-claimDelay)
+		d = w.claimDecision(ev, p.policy, e, sub, at, s)
 	}
 	if !sameDecision(e, d, s.writ) {
 		s.allowed = nil
@@ -72,6 +74,7 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 		w.find(DecisionDiffers, ev, e.OpID, expected, "one without a signature")
 		return
 	}
+	w.observed.claim = &pastClaim{sub, w.snapshot.site(e.Agent), at, e.Facts}
 	w.counts.Claims++
 	w.counts.Signatures += uint64(len(d.Signers))
 }
@@ -331,17 +334,39 @@ func (w *opsAuditor) checkFailure(ev *eventstore.Recorded, s *opState) {
 	}
 }
 
+// A pastClaim is everything but the policy that the gate needs to decide about a claim.
+type pastClaim struct {
+	submission gate.Submission
+	site       gate.Site
+	at         time.Time
+	facts      op.Facts
+}
+
+func (c pastClaim) decide(p *gate.Policy) gate.Decision {
+	auth, d := gate.Authenticate(c.at, p, c.site, c.submission)
+	if auth == nil {
+		return d
+	}
+	return gate.Permit(c.at, p, c.site, auth, c.facts)
+}
+
+// RefusedBy reports whether another policy would have refused the event, and why. It is false unless the event is a claim that the audit
+// has confirmed.
+func (e Observed) RefusedBy(p *gate.Policy) (why string, refused bool) {
+	if e.claim == nil {
+		return "", false
+	}
+	d := e.claim.decide(p)
+	return d.Detail, !d.Allowed()
+}
+
 // decideToday asks today's policy about a claim, at its time and with its facts.
 func (w *opsAuditor) decideToday(ev *eventstore.Recorded, e *op.Started, sub gate.Submission) {
 	p := w.auditor.today
 	if p == nil {
 		return
 	}
-	site := w.snapshot.site(e.Agent)
-	auth, d := gate.Authenticate(e.At, p, site, sub)
-	if auth != nil {
-		d = gate.Permit(e.At, p, site, auth, e.Facts)
-	}
+	d := pastClaim{sub, w.snapshot.site(e.Agent), e.At, e.Facts}.decide(p)
 	t := &w.tally.today
 	if d.Allowed() {
 		t.allowed++

@@ -174,9 +174,6 @@ func (f *GuestFact) readWait(ev bin.Event) bool {
 		f.Text = e.Reason
 	case *bin.Kept:
 		f.By, f.Text = bin.CallerOrNone(e.By), e.Reason
-		if f.By == "" && (e.Cause == bin.KeptStarted || e.Cause == bin.KeptUnprotected) {
-			f.Text += ". That happened on the host, and writ didn't record who did it"
-		}
 	case *bin.KeepCarried:
 		if f.Order = ""; e.Keep != nil {
 			f.Identity = &op.Identity{Name: e.Identity.Name, SMBIOSUUID: e.Identity.SMBIOSUUID}

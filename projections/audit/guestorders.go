@@ -162,32 +162,47 @@ func settledBy(f *GuestFact) string {
 	return ". The outcome rests on the word of " + strings.Join(f.Signers, " and ")
 }
 
+// promptly is how soon after its launch an op's end must be on record to stand for the time of its effect.
+const promptly = 10 * time.Second
+
+// span returns when an op has taken effect, such as " between A and B"; empty if that was just before its end. The end only says
+// when writ learned of the effect, which can be days later after a crash.
+func (o *guestOrder) span(end *GuestFact) string {
+	began := cmp.Or(o.inFlight, o.claim).At
+	if end.At.Sub(began) < promptly {
+		return ""
+	}
+	return " between " + toSecond(began) + " and " + toSecond(end.At)
+}
+
 func (o *guestOrder) succeeded(f *GuestFact) {
+	span := o.span(f)
+	when := cmp.Or(span, " at "+toSecond(f.At))
 	s, class, notes := o.guest, o.first.Intent.Class, settledBy(f)
 	if o.inFlight = nil; f.Type == op.TypeSucceeded && f.Text != "" {
 		notes += ". The host didn't remove " + f.Text
 	}
 	switch {
 	case class == op.GuestDestroy:
-		words := "was destroyed at " + toSecond(f.At)
+		words := "was destroyed" + when
 		if !s.inBinSince.IsZero() {
 			words += ", after it had been in the recycle bin since " + toSecond(s.inBinSince)
 		}
 		if o.first.AtOnce {
 			notes += ". The order was to destroy it at once"
 		}
-		s.add(f, "destroyed", "", s.name()+" was destroyed"+notes)
+		s.add(f, "destroyed", "", s.name()+" was destroyed"+span+notes)
 		s.end(f, FateDestroyed, words+". "+o.authority()+notes)
 	case class == op.GuestSetAside:
 		s.enterBin(f)
 	case class == op.GuestKeep && s.Fate == FateWaiting: // older versions have no stream for the wait
 		s.kept(&GuestFact{At: f.At, Position: f.Position, By: bin.CallerOrNone(o.first.By)})
 	case class != op.GuestKeep:
-		s.add(f, "done", "", o.what()+" was carried out. "+o.authority()+notes)
+		s.add(f, "done", "", o.what()+" was carried out"+span+". "+o.authority()+notes)
 	}
 	if class == op.RestoreOverwrite {
 		s.forgetRestoredValues()
-		s.become(FateExists, "was replaced by a backup at "+toSecond(f.At)+". "+o.authority())
+		s.become(FateExists, "was replaced by a backup"+when+". "+o.authority())
 	} else if class == op.SnapshotRollback {
 		s.id.VMGenID = ""
 	}

@@ -190,3 +190,21 @@ func (r *GuestRecord) Stories() []*GuestStory {
 	}
 	return all
 }
+
+// NamelessDestroys describes the newest guests that were destroyed outside writ, and whose names weren't recorded with that.
+func (r *GuestRecord) NamelessDestroys() (newest []string) {
+	const most = 10
+	var all []*GuestFact
+	for _, facts := range r.facts {
+		for _, f := range facts {
+			if f.Outside != nil && f.Outside.Target.Guest != nil && f.Name == "" {
+				all = append(all, f)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *GuestFact) int { return cmp.Or(b.At.Compare(a.At), a.VMID-b.VMID) })
+	for _, f := range all[:min(len(all), most)] {
+		newest = append(newest, SafeLine(f.Outside.String()))
+	}
+	return newest
+}

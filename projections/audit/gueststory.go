@@ -40,7 +40,7 @@ type GuestStory struct {
 	Fate     Fate         `json:"fate" enum:"exists,waiting,kept,unknown,destroyed,destroyed-outside,missing" doc:"What became of it, as far as the record shows. unknown: a destroy may have had an effect. missing: it is gone, and the record doesn't show why."`
 	Headline string       `json:"headline" doc:"The fate in words."`
 	After    time.Time    `json:"after,omitzero" doc:"When the previous guest with this VMID was gone."`
-	GoneAt   time.Time    `json:"gone_at,omitzero" doc:"When the guest was destroyed, or found to be missing."`
+	GoneAt   time.Time    `json:"gone_at,omitzero" doc:"When the guest was known to be gone. After an outage, that can be long after its destroy."`
 	Orders   []string     `json:"orders" nullable:"false" doc:"The ids of its orders: the first 8 digits of each nonce."`
 	Entries  []StoryEntry `json:"entries" nullable:"false" doc:"What happened, oldest first."`
 	Doubts   []string     `json:"doubts" nullable:"false" doc:"What the record can't tell."`

@@ -263,7 +263,7 @@ func TestReportListsDeclinedRequests(t *testing.T) {
 }
 
 func TestReportSaysThatSparedGuestIsGone(t *testing.T) {
-	const gone = "The guest has been gone since"
+	const gone = "The guest was gone by"
 	r := newRecord(t)
 	r.policy("100-199")
 	f := file(t, r)

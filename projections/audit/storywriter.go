@@ -175,6 +175,9 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 			details = append(details, "left behind, because the host couldn't remove it: "+strings.Join(e.Residue, ", "))
 		}
 		text = fmt.Sprintf("Attempt %d succeeded; the host answered %q.", e.Attempt, e.ExitStatus)
+		if e.Resolution != nil || e.ExitStatus == "" {
+			text = fmt.Sprintf("Attempt %d succeeded; no answer of the host is on record.", e.Attempt)
+		}
 		return text, append(details, resolvedWords(e.Resolution)...)
 	case *op.Failed:
 		return failedWords(e)

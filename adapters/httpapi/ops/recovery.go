@@ -239,7 +239,7 @@ func whatToCheck(o *op.Op) []string {
 			l.Node, l.At.UTC().Format(time.RFC3339), l.Credential, l.Request.Method, l.Request.Path))
 	}
 	steps = append(steps, fmt.Sprintf(
-		"%s: is it still there, untouched, and the one that was signed for (%s)?", l.Target, identity(l.Observed),
+		"%s: is it still there, untouched, and the one that the call was for (%s)?", l.Target, identity(l.Observed),
 	))
 	if len(l.Observed.Volumes) > 0 {
 		steps = append(steps, "its volumes: does each still exist? "+strings.Join(l.Observed.Volumes, ", "))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/status"
 )
@@ -44,6 +45,7 @@ type GuestEvidence struct {
 
 	Candidates []audit.Candidate `json:"candidates" nullable:"false" doc:"The orders of these guests, oldest first. Harmless ones only count if there are no others."`
 	Excerpt    string            `json:"excerpt" doc:"The newest guest's orders, and the events on which they depend, in the form of an export."`
+	Nameless   []string          `json:"nameless,omitempty" nullable:"false" doc:"If no guest matches: recent destroys outside writ for which no name is on record, in sentences."`
 }
 
 type evidenceOutput struct{ Body GuestEvidence }
@@ -108,9 +110,16 @@ func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOu
 	if err != nil {
 		return nil, a.Fault(ctx, "read the stories of guests", err)
 	}
+	lost := audit.NewGuestRecord(in.Guest)
+	if len(recent) == 0 {
+		page, _ := outside.List(ctx, a.Ledger, 0) // only a hint
+		for _, d := range page.Reports {
+			lost.Add(audit.GuestFact{At: d.At, VMID: d.Target.Owner(), Name: d.Name, Outside: d.Destroyed})
+		}
+	}
 	return &evidenceOutput{Body: GuestEvidence{
 		Stories: told.newest(recentGuests, status.MaxLimit), Excerpt: excerpt.String(),
-		Candidates: audit.CandidatesIn(recent),
+		Candidates: audit.CandidatesIn(recent), Nameless: lost.NamelessDestroys(),
 	}}, nil
 }
 

@@ -20,6 +20,8 @@ type Kind string
 // The kinds.
 const (
 	NewKey           Kind = "new-key"
+	NewRule          Kind = "new-rule"
+	Overruled        Kind = "overruled"
 	RequesterAlone   Kind = "requester-alone"
 	UnknownRequester Kind = "unknown-requester"
 	WithoutOrder     Kind = "without-order"
@@ -58,6 +60,14 @@ var headings = []heading{
 		NewKey, "Approved with a key that was less than a day old",
 		"An administrator can add a key under any person's name, and then approve in that name. " +
 			"Ask the person whether the approval is theirs.",
+	},
+	{
+		NewRule, "Allowed by a rule that was less than a day old",
+		"An administrator can loosen the policy for one operation, and then put it back. Ask who agreed to the change.",
+	},
+	{
+		Overruled, "Approved after a person said no",
+		"The record doesn't show that this person approved it later. Ask whether their objection was resolved.",
 	},
 	{RequesterAlone, "Approved by the requester alone", "The record doesn't show that a second person approved."},
 	{
@@ -137,6 +147,7 @@ func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 	if !p.concerns(op.Intent{Target: e.Target}) {
 		return
 	}
+	p.addToStart(e)
 	if !p.has(at) {
 		p.noteLeftOut(at)
 		return
@@ -196,13 +207,21 @@ func (p *replay) findExceptions() {
 			}
 		}
 	}
+	told := make(map[string]bool)
 	for _, row := range p.Operations {
 		for _, x := range row.ownExceptions() {
+			row.mark(x.Kind)
+			if x.Kind == NewRule && row.Order != nil { // a program can use a new rule thousands of times a day
+				if told[row.Order.Nonce+x.topic] {
+					continue
+				}
+				told[row.Order.Nonce+x.topic] = true
+				x.Text += " The CSV marks any further such operations under standing order " + row.Order.Nonce + "."
+			}
 			x.Title = row.What()
 			x.Op, x.Order = row.ID, row.Nonce
 			x.marked = true
 			p.Exceptions = append(p.Exceptions, x)
-			row.mark(x.Kind)
 		}
 	}
 	order := func(k Kind) int { return slices.IndexFunc(headings, func(h heading) bool { return h.Kind == k }) }
@@ -234,6 +253,7 @@ func (row *Operation) ownExceptions() (all []Exception) {
 	if row.Order == nil && row.ID != "" { // without an id, even its claim is damaged
 		all = row.exceptions(row.Began)
 	}
+	all = append(all, row.sidesteps...)
 	if row.skipped != "" && row.Outcome != NoEffect {
 		all = append(all, Exception{Kind: SkippedWait, At: row.Attempted, Text: row.skipped, topic: row.skipped})
 	}

@@ -58,7 +58,7 @@ func (p *replay) tellStories() {
 	}
 	for id, i := range p.declined {
 		if at, gone := p.goneAt[id]; gone {
-			p.Declined[i].Text += " The guest has been gone since " + when(at) + "."
+			p.Declined[i].Text += " The guest was gone by " + when(at) + "."
 		}
 	}
 }

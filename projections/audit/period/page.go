@@ -71,7 +71,7 @@ type page struct {
 	CSV    string
 
 	Groups []group // the kinds that have exceptions
-	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Standing, Stories listing }
+	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Standing, Stories, Starts listing }
 
 	// overflow are the CSV's rows for the lists that the page can't show whole, unless other rows have their entries.
 	overflow []*Operation
@@ -86,6 +86,7 @@ const (
 	waitingRow  = "waiting"
 	freezeRow   = "freeze"
 	standingRow = "standing-order"
+	startRow    = "start"
 	policyRow   = "policy-change"
 )
 
@@ -110,6 +111,8 @@ func newPage(r *Report, o Origin) (*page, error) {
 	p.Lists.Declined = fit(&l, "note", r.Declined, roomForOthers)
 	p.Lists.Freezes = fit(&l, "note", r.Freezes, roomForOthers)
 	p.Lists.Standing = fit(&l, "note", r.Standing, roomForKind)
+	starts := fit(&l, "note", startNotes(notableStarts(r.starts)), roomForKind)
+	p.Lists.Starts = listing{HTML: starts.HTML, Count: len(r.starts), Omitted: len(r.starts) - starts.Count + starts.Omitted}
 
 	var changes []Note
 	for _, c := range r.Changes {
@@ -120,6 +123,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 	p.addOverflow(p.Lists.Declined, declinedRow, r.Declined)
 	p.addOverflow(p.Lists.Freezes, freezeRow, r.Freezes)
 	p.addOverflow(p.Lists.Standing, standingRow, r.Standing)
+	p.addOverflow(p.Lists.Starts, startRow, startNotes(r.starts))
 	return p, l.err
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
@@ -92,6 +93,7 @@ type Report struct {
 	Stories []*audit.GuestStory
 
 	outside []*Operation // the CSV's rows for what was destroyed outside writ
+	starts  []*start
 }
 
 // A replay collects a report.
@@ -110,12 +112,16 @@ type replay struct {
 	keys      keys
 	newest    gate.Loaded
 	policy    *gate.Policy // newest, compiled; nil if it is invalid
+	earlier   earlierPolicies
 	freezes   []freeze
+	nos       map[int][]*request.No      // by VMID
+	calls     map[op.Nonce]*client.Order // see callOrdered
 	// newSignatures are those that new keys made for requests and ops that haven't ended.
 	newSignatures map[op.Nonce][]newKey
 	// active is the time of the newest event that an old copy of the ledger wouldn't write. A rollback loses what
 	// happened between then and its discovery.
 	active      time.Time
+	lastRecord  eventstore.Recorded // see followStarts
 	periodEnded bool
 }
 
@@ -131,6 +137,7 @@ func Build(
 		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait),
 		guests: audit.NewGuestRecord(number(uint64(s.VMID))), declined: make(map[string]int),
 		requested: make(map[int][]audit.GuestFact), goneAt: make(map[string]time.Time),
+		nos: make(map[int][]*request.No), calls: make(map[op.Nonce]*client.Order),
 	}
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
@@ -162,6 +169,7 @@ var orderStreams = eventstore.Filter{
 func (p *replay) observe(e audit.Observed) {
 	rec := e.Event
 	p.followGuests(e)
+	p.followStarts(rec)
 	if !p.periodEnded && !p.Until.IsZero() && orderStreams.Passes(rec.Stream) && !p.before(audit.TimeOf(rec)) {
 		p.listWaiting()
 	}
@@ -174,6 +182,8 @@ func (p *replay) observe(e audit.Observed) {
 		p.requestEvent(rec)
 	case strings.HasPrefix(stream, standing.Register):
 		p.standingEvent(rec)
+	case rec.Type == client.TypeOrdered:
+		decoded(rec.Data, p.callOrdered)
 	case stream == gate.PolicyStream:
 		decoded(rec.Data, p.policyLoaded)
 	case stream == op.LedgerStream:

@@ -66,6 +66,8 @@ type Operation struct {
 
 	writ        *signedop.Unverified // of the running attempt
 	skipped     string               // describes the wait that its order has skipped
+	failedClaim *op.Started          // for a void that follows, because the audit forgets it
+	sidesteps   []Exception          // of the kinds NewRule and Overruled
 	settlements []settlement         // of all attempts
 	first, last uint64               // numbers of its events
 	listed      bool                 // an attempt falls in the period
@@ -90,6 +92,7 @@ func (p *replay) opEvent(e audit.Observed) {
 		return
 	}
 	p.active = o.Since
+	p.followNos(o)
 	if a := p.requests[o.Nonce]; a != nil {
 		a.streams.Op = *o
 	}
@@ -102,6 +105,7 @@ func (p *replay) opEvent(e audit.Observed) {
 		if row != nil {
 			row.writ = e.Writ
 			p.claimed(row, o.Started, e.Writ)
+			row.sidesteps = append(p.newRule(e), p.overruled(row, e)...)
 		}
 	}
 	if row != nil {

@@ -15,6 +15,7 @@ type Change struct {
 }
 
 func (p *replay) policyLoaded(e gate.Loaded) {
+	p.retirePolicy(e)
 	p.keys.update(p.newest.Policy, e)
 	if p.has(e.At) {
 		sentences := texts(gate.Diff(p.newest.Policy, e.Policy))
@@ -33,7 +34,7 @@ func (p *replay) policyLoaded(e gate.Loaded) {
 	p.policy, _ = gate.Compile(e.Policy, e.Serial) // the audit reports an error
 }
 
-// newFor is how long a key counts as new.
+// newFor is how long a key or a rule counts as new.
 const newFor = 24 * time.Hour
 
 // A tenure is a time in which a key counted for a person.

@@ -17,7 +17,8 @@ import (
 // A wait is the newest wait of a guest. A stranded guest outlasts its requests, so the wait holds on to them.
 type wait struct {
 	guest  bin.Guest
-	orders []*asked // oldest first
+	orders []*asked         // oldest first
+	newest *request.Streams // of the last order, which a keep can follow even after the wait
 }
 
 func (p *replay) guestEvent(rec *eventstore.Recorded) {
@@ -35,13 +36,16 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 		return
 	}
 	if a := p.requests[w.guest.Request]; a != nil && !slices.Contains(w.orders, a) {
-		w.orders = append(w.orders, a)
+		w.orders, w.newest = append(w.orders, a), &a.streams
 		if rec.Type == bin.TypeReplaced {
 			a.earlierDay = day
 		}
 	}
 	for _, a := range w.orders {
 		a.streams.Guest, a.streams.Wait = w.guest, w.guest
+	}
+	if keep, ok := e.(*bin.Kept); ok {
+		p.kept(w, keep)
 	}
 	if !w.guest.State.Active() {
 		w.orders = nil

@@ -62,7 +62,8 @@ type whyAnswer struct {
 	Note       string              `json:"note,omitempty"` // what wasn't checked or told
 	Count      int                 `json:"count,omitzero"` // of the guests that match, unless the whole ledger was read
 
-	damaged bool // a finding concerns the guests
+	damaged  bool     // a finding concerns the guests
+	nameless []string // see [audit.GuestRecord.NamelessDestroys]
 }
 
 func (a *app) auditWhy(cmd *cobra.Command, f *whyFlags, given string) error {
@@ -141,10 +142,10 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 		unknown = err
 	}
 	switch s, err = a.whyGuest(cmd, f, given); {
-	case err == nil && len(s.Guests) == 0 && s.Warning != "":
-		return s, fmt.Errorf("%w; but %s", unknown, s.Warning)
-	case err != nil || len(s.Guests) == 0:
-		return s, cmp.Or(err, unknown)
+	case err != nil:
+		return s, err
+	case len(s.Guests) == 0:
+		return s, s.withHints(unknown)
 	case len(s.Candidates) == 1 && f.canReadTwice():
 		if only := s.Candidates[0]; s.Order == nil {
 			s.Order, err = search(a, cmd, f, audit.Why, cmp.Or(string(only.Nonce), only.NonceShort))
@@ -155,6 +156,18 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 		s.Order.AddFate(s.Guests)
 	}
 	return s, err
+}
+
+// withHints adds to the error for an unknown name why such a guest may still have existed.
+func (s whyAnswer) withHints(unknown error) error {
+	if s.Warning != "" {
+		unknown = fmt.Errorf("%w; but %s", unknown, s.Warning)
+	}
+	if len(s.nameless) == 0 {
+		return unknown
+	}
+	return fmt.Errorf("%w.\nIt may be one of the destroys that are on record without a name. These are the newest:\n  %s",
+		unknown, strings.Join(s.nameless, "\n  "))
 }
 
 func (a *app) whyOrder(cmd *cobra.Command, f *whyFlags, given string) (*audit.Story, error) {
@@ -196,7 +209,7 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 	case err != nil: // an older service, or a damaged ledger
 		return s, errNeedsAudit
 	case len(told.Guests) == 0:
-		return whyAnswer{Warning: "only a whole audit proves that: add --verify"}, nil
+		return whyAnswer{Warning: "only a whole audit proves that: add --verify", nameless: told.Nameless}, nil
 	}
 	excerpt, err := audit.ReadExcerpt(ctx, strings.NewReader(told.Excerpt))
 	if err != nil {
@@ -256,7 +269,7 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	if err := record.AddChanges(cmd.Context(), src.changes); err != nil {
 		s.Warning, s.damaged = "changes at the gateway may be missing: "+err.Error(), errors.Is(err, audit.ErrChangesAltered)
 	}
-	s.Guests = record.Stories()
+	s.Guests, s.nameless = record.Stories(), record.NamelessDestroys()
 	s.Candidates = audit.CandidatesIn(s.Guests)
 	if !report.Sound {
 		s.Warning = "the record is NOT SOUND, so this answer may be wrong or incomplete. To list the findings, run writ audit verify"
