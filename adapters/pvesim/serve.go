@@ -39,6 +39,16 @@ func (s *Sim) NodeHandler(node string) http.Handler {
 	})
 }
 
+func withPage(api, page http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if page == nil || strings.HasPrefix(r.URL.Path, "/api2/") || strings.HasPrefix(r.URL.Path, "/sim/") {
+			api.ServeHTTP(w, r)
+			return
+		}
+		page.ServeHTTP(w, r)
+	})
+}
+
 // Types of package server.
 type (
 	Listen = listenConfig
@@ -52,7 +62,7 @@ func (s *Sim) Start(l Listen) (*Server, error) {
 	for i, n := range s.cluster.Order {
 		names[i] = n.Name
 	}
-	sv, err := startListeners(l, names, s.NodeHandler)
+	sv, err := startListeners(l, names, func(node string) http.Handler { return withPage(s.NodeHandler(node), l.Page) })
 	if err != nil {
 		return nil, err
 	}

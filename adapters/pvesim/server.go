@@ -37,6 +37,8 @@ type listenConfig struct {
 	Authority []byte
 	// Within opens no sockets. Clients connect with [listeners.Dial], also in a testing/synctest bubble. Addr needs a port.
 	Within bool
+	// Page, if set, serves the paths outside /api2/ and /sim/, where a real node has its web interface.
+	Page http.Handler
 }
 
 // listeners holds the listeners of a cluster.

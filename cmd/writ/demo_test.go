@@ -173,4 +173,5 @@ func wantOneRequestWithUndo(t *testing.T, c client.Client, tokenFile string) {
 		t.Errorf("want only old-shop in the recycle bin:\n%s", bin)
 	}
 	mustRun(t, append([]string{"keep", "old-shop"}, at...)...)
+	mustRun(t, append([]string{"request", "scratch", "--reason", "a trial"}, at...)...)
 }

@@ -27,10 +27,11 @@ type playground struct {
 
 type personLink struct{ name, link string }
 
-// openPlayground creates two machines, requests the removal of one, and creates links to sign in.
+// openPlayground creates three machines, requests the removal of one, and creates links to sign in.
 func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 	p.spare = 111
 	for _, g := range []pvesim.Guest{
+		{VMID: 202, Name: "wiki", Node: "pve2", Disks: []string{"local-lvm:16"}, MACs: []string{""}},
 		{VMID: 210, Name: "old-shop", Node: "pve1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""}},
 		{VMID: p.spare, Name: "scratch", Node: "pve2", Disks: []string{"local-lvm:8"}, MACs: []string{""}},
 	} {

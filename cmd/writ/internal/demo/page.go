@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,11 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
+// standIn is the page that visitors see in place of Proxmox VE's own.
+//
+//go:embed standin
+var standIn embed.FS
+
 // A page is Proxmox VE's own page in a browser.
 type page struct {
 	url, ticket, csrf string
@@ -24,7 +30,7 @@ type page struct {
 
 // openPage signs a person in at the gateway.
 func (w *world) openPage(ctx context.Context, person string) (page, error) {
-	const password = "correct horse battery staple"
+	const password = "demo-password" // the stand-in signs in with it, too
 	w.sim.AddUser(person+"@pve", password)
 	w.sim.Grant("/", person+"@pve", "PVEAdmin", true)
 	p := page{url: w.service.GatewayURL, client: w.client}

@@ -198,6 +198,7 @@ func (s *show) keeping(w *world, p playground) {
 	s.printf("  writ inspect first.writ --policy policy.yaml\n")
 	s.printf("  writ submit first.writ --wait 30s\n")
 	s.printf("  writ submit first.writ      # again: nothing happens\n\n")
+	s.printf("%s  %s\n\n", s.paint(paintTitle, "Click Remove yourself:"), w.service.GatewayURL)
 	s.webPage(p)
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
@@ -146,7 +147,11 @@ func (w *world) startCluster() error {
 		return err
 	}
 	sim.EditGuest(photosVMID, map[string]string{"onboot": "1"})
-	if w.server, err = sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", EachNode: true}); err != nil {
+	page, err := fs.Sub(standIn, "standin")
+	if err != nil {
+		return err
+	}
+	if w.server, err = sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", EachNode: true, Page: http.FileServerFS(page)}); err != nil {
 		return err
 	}
 	w.onClose(w.server.Close)
@@ -234,7 +239,7 @@ policy: {path: policy.yaml}
 listen: %s
 tokens_file: tokens.yaml
 tokens:
-  - {name: client, sha256: %s, scopes: [submit, read, void]}
+  - {name: client, sha256: %s, scopes: [submit, read, void, request]}
   - {name: cleanup, sha256: %s, scopes: [request], owner: alice}
 host:
   proxmox:

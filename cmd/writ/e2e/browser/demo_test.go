@@ -1,0 +1,73 @@
+//go:build browser
+
+package browser
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+// A keptDemo is what writ demo --keep says at its end.
+type keptDemo struct {
+	Type, Page, Gateway, Config string
+	Links                       map[string]string
+}
+
+// startDemo builds the program, because one scene kills a process of it.
+func startDemo(t *testing.T) (kept keptDemo) {
+	program := filepath.Join(t.TempDir(), "writ")
+	if said, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "../..").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, said)
+	}
+	demo := exec.Command(program, "demo", "--keep", "--json")
+	demo.Stderr = t.Output()
+	said, err := demo.StdoutPipe()
+	sitetest.NoError(t, errors.Join(err, demo.Start()))
+	t.Cleanup(func() { sitetest.NoError(t, errors.Join(demo.Process.Signal(os.Interrupt), demo.Wait())) })
+	for objects := json.NewDecoder(said); kept.Type != "keeping"; {
+		sitetest.NoError(t, objects.Decode(&kept))
+	}
+	return kept
+}
+
+func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
+	chromium(t)
+	t.Parallel()
+	kept := startDemo(t)
+	alice, bob := newPerson(t, kept.Gateway), newPerson(t, kept.Page)
+	const button = `document.querySelector('[aria-label="Remove wiki"]')`
+	const inBin = button + `.closest('tr').innerText.includes('recycle-bin')`
+	alice.open("/")
+	alice.sees("stands in for Proxmox VE", "old-shop")
+	get[bool](alice, `(`+button+`.click(), true)`)
+	alice.until("wiki is in the recycle bin", `() => `+inBin)
+
+	bob.open(strings.TrimPrefix(kept.Links["bob"], kept.Page))
+	bob.clicks("Sign in")
+	bob.sees("wiki")
+	bob.enrols()
+	number := get[string](bob, `document.querySelector('.number').innerText.replace(" ", "-")`)
+	if code, said := writtest.Run(t, admin.Commands, "passkey", "confirm", "bob", number, "--config", kept.Config); code != console.ExitOK {
+		t.Fatal(said)
+	}
+	bob.open("/")
+	bob.clicks("wiki")
+	bob.sees("clicked Remove")
+	bob.clicks("Approve")
+	bob.sees("you have approved")
+	bob.clicks("Recycle bin")
+	bob.sees("can still be kept")
+	get[bool](bob, `(document.querySelector('[aria-label^="Keep it"][aria-label*="wiki"]').click(), true)`)
+	bob.sees("wiki was kept")
+	alice.until("wiki has left the recycle bin", `() => !`+inBin)
+}
