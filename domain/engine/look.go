@@ -8,13 +8,13 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Before its last look, an op of a removal reads the host twice. The first look is for the gate, and reuses the submitter's
-// answers. The second look begins once the job holds its target, and serves the check for starts, the facts and the survey.
+// Before its last look, an op that removes a guest or a snapshot reads the host twice. The first look is for the gate, and reuses the
+// submitter's answers. The second look begins once the job holds its target, and serves the check for starts, the facts and the survey.
 
 // withLook returns a context for reads that belong to the job's present look, and the age of that look. The surveys of other classes
 // read some paths twice in order to notice changes, so they share nothing.
 func (e *Engine) withLook(ctx context.Context, l *liveJob) (context.Context, time.Duration) {
-	if c := l.job.Intent().Class; c != op.GuestDestroy && c != op.GuestSetAside {
+	if c := l.job.Intent().Class; c != op.GuestDestroy && c != op.GuestSetAside && c != op.SnapshotDelete {
 		return ctx, 0
 	}
 	now := e.cfg.Clock.Now()

@@ -94,7 +94,10 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 		case len(rotations):
 			w, err = d.readCandidate(ctx, epoch, a)
 		case 0:
-			w, err = d.readCandidate(host.AsRoutine(ctx), epoch, a)
+			// The gate continues this look. The engine reads everything again once it holds the guest.
+			look := host.HandedOn(ctx).OrNew(d.cfg.Clock.Now())
+			ctx = host.HandOn(ctx, look)
+			w, err = d.readCandidate(host.AsRoutine(host.WithLook(ctx, look)), epoch, a)
 		}
 		if err != nil {
 			return job.Answer{}, err

@@ -191,6 +191,9 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 		return nil
 	}
 	call.askedAt = later(call.askedAt, task.askedAt)
+	if o.Intent.Class == op.SnapshotDelete { // for a rotation
+		ctx = host.HandOn(ctx, call.look)
+	}
 	v, err := d.orderStanding(ctx, call, o, m)
 	switch {
 	case v.submitted, err != nil:

@@ -1,15 +1,20 @@
 package gateway
 
 import (
+	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -74,4 +79,57 @@ func TestOnlyRotationTouchesWritsOwnGuest(t *testing.T) {
 		r.does(rotator, w.Gateway, "DELETE", "/auto1")
 		w.WantSound()
 	})
+}
+
+// startRotation returns a tool that has deleted one snapshot, and may delete auto2. Each attempt gets its own token.
+func startRotation(t *testing.T) rotation {
+	w := servicetest.NewSite(t)
+	host := &w.Conf.Host.Proxmox
+	host.URL, host.Nodes = bubbletest.Serve(t, w.HostHandler()).URL, nil
+	host.User, host.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.Sim))
+	w.Start()
+	w.Allow(signedop.On{}, signedop.Only{Snapshots: []string{"auto*"}}, 100, op.SnapshotDelete)
+	r := rotation{w, "/nodes/pve1/qemu/911"}
+	w.Call(w.Gateway, "GET", r.guest+"/config")
+	w.Sim.AddSnapshot(911, "auto1", "")
+	w.Sim.AddSnapshot(911, "auto2", "")
+	r.does(rotator, w.Gateway, "DELETE", "/auto1") // the first op also logs in
+	return r
+}
+
+func TestRotationCostsFewCalls(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		r := startRotation(t)
+		var calls []string
+		r.Intercept(func(call *http.Request) { calls = append(calls, call.Method+" "+call.RequestURI) })
+		r.CallAs(rotator, r.Gateway, "DELETE", r.guest+"/snapshot/auto2")
+		clocktest.Pass(500 * time.Millisecond)
+		r.Intercept(nil)
+		t.Logf("%d calls:\n%s", len(calls), strings.Join(calls, "\n"))
+		if len(calls) > 45 || r.times()["auto2"] != 0 {
+			t.Error("want the snapshot deleted with at most 45 calls")
+		}
+	})
+}
+
+// The desk, the second look and the last look each list the guest's disks. None may trust the configuration that the one before has read.
+func TestRotationNoticesGuestReplacedDuringAnyLook(t *testing.T) {
+	for look := 1; look <= 3; look++ {
+		bubbletest.Run(t, func(t *testing.T) {
+			r, lists := startRotation(t), 0
+			r.Intercept(func(call *http.Request) {
+				if !strings.HasSuffix(call.URL.Path, "/content") {
+					return
+				}
+				if lists++; lists == look {
+					r.Sim.EditGuest(911, map[string]string{"name": "another", "smbios1": "uuid=5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"})
+				}
+			})
+			r.CallAs(rotator, r.Gateway, "DELETE", r.guest+"/snapshot/auto2")
+			clocktest.Pass(10 * time.Second)
+			if r.Intercept(nil); lists < look || r.times()["auto2"] == 0 {
+				t.Errorf("look %d of %d: got the snapshots %v, want auto2 spared", look, lists, r.times())
+			}
+		})
+	}
 }
