@@ -80,12 +80,17 @@ func (c ciTool) call(ctx context.Context, method, path string, data any) error {
 
 // remove reads a guest, removes it, and waits until its task has ended.
 func (c ciTool) remove(ctx context.Context, vmid int) error {
-	var upid string
 	guest := fmt.Sprint("/nodes/pve1/qemu/", vmid)
 	if err := c.call(ctx, http.MethodGet, guest+"/config", new(struct{})); err != nil {
 		return err
 	}
-	if err := c.call(ctx, http.MethodDelete, guest+"?purge=1", &upid); err != nil {
+	return c.runTask(ctx, http.MethodDelete, guest+"?purge=1")
+}
+
+// runTask sends a call, and waits until its task has succeeded.
+func (c ciTool) runTask(ctx context.Context, method, path string) error {
+	var upid string
+	if err := c.call(ctx, method, path, &upid); err != nil {
 		return err
 	}
 	for began := time.Now(); time.Since(began) < 2*time.Minute; sleep(c.pollEvery) {
@@ -96,10 +101,10 @@ func (c ciTool) remove(ctx context.Context, vmid int) error {
 		case err != nil || task.Exit == "OK":
 			return err
 		case task.Exit != "":
-			return fmt.Errorf("remove guest %d: %s", vmid, task.Exit)
+			return fmt.Errorf("%s %s: %s", method, path, task.Exit)
 		}
 	}
-	return fmt.Errorf("remove guest %d: the task doesn't end", vmid)
+	return fmt.Errorf("%s %s: the task doesn't end", method, path)
 }
 
 // removeAll removes the guests from a VMID on, ten at a time, and returns how long that took.
