@@ -31,12 +31,20 @@ var groups = []struct {
 }{
 	{"Every day:", true, []string{"approve", "bin", "changes", "decline", "keep", "request", "status"}},
 	{"To set up and look after writ:", true, []string{"backup", "demo", "doctor", "invite", "setup"}},
-	{"Operations", false, []string{"applied", "ops", "plan", "recovery", "requests"}},
-	{"Signed files", false, []string{"cosign", "inspect", "keygen", "sign", "submit", "void"}},
+	{"For programs and auditors:", true, []string{"audit", "events", "ops", "submit"}},
+	{"Operations", false, []string{"applied", "plan", "recovery", "requests"}},
+	{"Signed files", false, []string{"cosign", "inspect", "keygen", "sign", "void"}},
 	{"Tools", false, []string{"freeze", "gateway", "mcp", "standing", "token", "unfreeze"}},
 	{"People", false, []string{"login", "notify", "passkey", "people", "policy"}},
-	{"The record", false, []string{"audit", "events", "store"}},
-	{"The service", false, []string{"init", "pvesim", "rehearse", "restore", "serve", "trust"}},
+	{"The service", false, []string{"init", "pvesim", "rehearse", "restore", "serve", "store", "trust"}},
+}
+
+// synonyms are the words that people try in place of a command's name.
+var synonyms = map[string][]string{
+	"keep":    {"undo"},
+	"request": {"remove", "destroy", "delete"},
+	"events":  {"subscribe"},
+	"audit":   {"replay"},
 }
 
 func newRootCmd(c *console.Console) *cobra.Command {
@@ -76,7 +84,7 @@ func group(root *cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 	}
 	for _, c := range root.Commands() {
-		c.Hidden = true
+		c.Hidden, c.SuggestFor = true, synonyms[c.Name()]
 		for _, g := range groups {
 			if slices.Contains(g.commands, c.Name()) {
 				c.GroupID, c.Hidden = g.title, false

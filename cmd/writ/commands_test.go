@@ -20,6 +20,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/inprocess"
+	"github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
@@ -28,10 +30,10 @@ func TestHelpGroupsCommands(t *testing.T) {
 	t.Parallel()
 	help := mustRun(t, "--help")
 	first, rest, _ := strings.Cut(help, "\nMore commands:\n")
-	if described := regexp.MustCompile(`(?m)^  [a-z]+ {2,}[A-Z]`).FindAllString(first, -1); len(described) != 12 {
-		t.Errorf("writ --help describes %d commands, want a dozen:\n%s", len(described), help)
+	if described := regexp.MustCompile(`(?m)^  [a-z]+ {2,}[A-Z]`).FindAllString(first, -1); len(described) != 16 {
+		t.Errorf("writ --help describes %d commands, want 16:\n%s", len(described), help)
 	}
-	for _, named := range []string{"unfreeze", "restore", "audit"} {
+	for _, named := range []string{"unfreeze", "restore", "store"} {
 		if !strings.Contains(rest, " "+named) {
 			t.Errorf("writ --help doesn't name %s:\n%s", named, help)
 		}
@@ -72,6 +74,8 @@ func TestCommandsFindConfiguration(t *testing.T) {
 		for _, line := range []string{
 			"plan --qemu 100", "sign --qemu 100 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned --out " +
 				filepath.Join(t.TempDir(), "x.writ"),
+			"sign --class volume-delete --node pve1 --volume local-lvm:vm-100-disk-0 --audience lab/3f9c2ab41d6e4a70 " +
+				"--requested-by alice --reason x --unsigned",
 		} {
 			if said, code := runs(t, strings.Fields(line)...); code == 0 || !strings.Contains(said, secret) {
 				t.Errorf("writ %s: exit code %d, and it does not look for %s:\n%s", line, code, secret, said)
@@ -284,4 +288,38 @@ func TestHelpSaysWhereTheManualIs(t *testing.T) {
 	if !strings.Contains(read(t, repository+"/packaging/nfpm.yaml"), `docs/*.md", dst: `+folder+"/,") || !strings.Contains(help, "https://") {
 		t.Errorf("want the manual's address, and its folder in the package:\n%s", help)
 	}
+}
+
+func TestSynonymsSuggestTheirCommand(t *testing.T) {
+	t.Parallel()
+	for word, want := range map[string]string{"undo": "keep", "remove": "request", "subscribe": "events", "replay": "audit"} {
+		if said, code := runs(t, word, "100"); code == 0 || !strings.Contains(said, " "+want+"?") {
+			t.Errorf("writ %s: exit code %d, want it to suggest %s: %s", word, code, want, said)
+		}
+	}
+}
+
+func TestListOfGuestsMayComeFromWindows(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		url := inprocesstest.New(t).Open(inprocess.Options{Listen: true}).URL()
+		for _, guests := range [][]string{{"\ufeff100\r", "\r", "db-1\r", "\r"}, {"--qemu", "100\r,101\r"}} {
+			for _, command := range []string{"request", "keep"} {
+				said := mustRun(t, append([]string{command, "--url", url, "--reason", "x"}, guests...)...)
+				if !strings.Contains(said, "web-1") || !strings.Contains(said, "db-1") {
+					t.Errorf("writ %s %q doesn't name both guests:\n%s", command, guests, said)
+				}
+			}
+		}
+	})
+}
+
+func TestDoctorWarnsOnceForOneAddress(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		path := inprocesstest.New(t).Config
+		withNode := regexp.MustCompile(`url: (.*)`).ReplaceAllString(read(t, path), "$0\n    nodes: {pve1: $1}")
+		must(t, os.WriteFile(path, []byte(withNode), 0o600))
+		if said, _ := runs(t, "doctor", "--config", path); strings.Count(said, "is plain HTTP") != 1 {
+			t.Errorf("want one warning about plain HTTP:\n%s", said)
+		}
+	})
 }

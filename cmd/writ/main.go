@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
 	c := &console.Console{In: in, Out: out, Err: errw, Now: time.Now}
 	root := newRootCmd(c)
+	args = withoutLineEnds(args)
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -38,6 +40,19 @@ func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) 
 		return console.ExitOK
 	}
 	return c.End(err)
+}
+
+// withoutLineEnds removes what $(cat list) leaves of a file from Windows: a byte-order mark, carriage returns, and blank lines.
+func withoutLineEnds(args []string) []string {
+	clean := make([]string, 0, len(args))
+	for i, arg := range args {
+		word := strings.TrimSuffix(strings.TrimPrefix(arg, "\ufeff"), "\r")
+		mayBeFlagValue := i > 0 && strings.HasPrefix(args[i-1], "-")
+		if isBlankLine := word == "" && arg != ""; !isBlankLine || mayBeFlagValue {
+			clean = append(clean, word)
+		}
+	}
+	return clean
 }
 
 // unwindTime is how long an interrupted command may take to end. After that it is stuck, such as in

@@ -69,7 +69,7 @@ var vmidForm = regexp.MustCompile(`^[1-9][0-9]{0,8}$`)
 // Set implements pflag.Value.
 func (g *guestsFlag) Set(text string) error {
 	for item := range strings.SplitSeq(text, ",") {
-		from, to, isRange := strings.Cut(item, "-")
+		from, to, isRange := strings.Cut(strings.TrimSuffix(item, "\r"), "-")
 		if !isRange {
 			to = from
 		}

@@ -52,7 +52,7 @@ Exit codes:
   0  the request exists; with --wait: the operation has taken effect
   1  the service could not be asked, or failed
   2  the command line is wrong
-  5  refused, with the reason; with --wait also: it can never run
+  5  refused, with the reason; with --wait also: it can never run, or is stranded
   6  the target doesn't exist, or doesn't allow the operation in its state
   8  undecided: check writ requests ls before you ask again
 With --wait also:

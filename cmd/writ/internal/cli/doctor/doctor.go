@@ -99,7 +99,11 @@ type doctor struct {
 func (dr *doctor) shared() *checkup.Checkup {
 	return &checkup.Checkup{
 		Conf: dr.conf, Host: dr.host, Trust: trustfiles.New(dr.conf), Classes: dr.classes, Now: dr.now, Progress: dr.progress,
-		Report: func(f Finding) { dr.diagnosis.Checks = append(dr.diagnosis.Checks, f) },
+		Report: func(f Finding) {
+			if !slices.Contains(dr.diagnosis.Checks, f) { // several nodes can have one address
+				dr.diagnosis.Checks = append(dr.diagnosis.Checks, f)
+			}
+		},
 	}
 }
 

@@ -134,10 +134,9 @@ func (f *signFlags) register(cmd *cobra.Command) {
 	f.expect.Register(cmd)
 }
 
-// takeDefault uses the installed configuration unless the command line names a host or node.
+// takeDefault uses the installed configuration unless the command line names a host, or says what to expect.
 func (f *signFlags) takeDefault(cmd *cobra.Command) {
-	// --node is only required offline.
-	if !f.isOther() && f.what.Node == "" && len(console.Given(cmd, writfile.ExpectFlagNames()...)) == 0 {
+	if !f.isOther() && len(console.Given(cmd, writfile.ExpectFlagNames()...)) == 0 {
 		f.host.TakeDefault()
 	}
 }
