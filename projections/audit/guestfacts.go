@@ -70,10 +70,7 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 		var made client.MadeGuest
 		found = op.Unmarshal(e.Data, &made) == nil
 		g := made.Guest
-		f = GuestFact{At: made.At, VMID: g.VMID, Name: g.Name, By: made.Client, Text: made.UPID, Identity: &op.Identity{
-			Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs,
-			WritID: g.WritID, UID: g.UID, RTime: g.RTime,
-		}}
+		f = GuestFact{At: made.At, VMID: g.VMID, Name: g.Name, By: made.Client, Text: made.UPID, Identity: identityOfClientGuest(g)}
 	case e.Type == outside.TypeDestroyed:
 		d := new(outside.Destroyed)
 		found = op.Unmarshal(e.Data, d) == nil

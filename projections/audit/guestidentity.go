@@ -181,7 +181,7 @@ func (t *storyBuilder) storyOfOrder(f *GuestFact) *GuestStory {
 	switch {
 	case f.Intent.Target.Guest == nil:
 		return t.storyOfVolume(f)
-	case f.Type != op.TypeStarted && f.Identity != nil: // a request has just read the guest
+	case f.Type != op.TypeStarted && f.Type != op.TypeVoided && f.Identity != nil: // a request has just read the guest
 		return t.storyOfObserved(f, *f.Identity)
 	case t.launched[f.Order] != nil:
 		return t.storyOfObserved(f, *t.launched[f.Order])

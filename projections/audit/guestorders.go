@@ -42,7 +42,7 @@ func CandidatesIn(stories []*GuestStory) (all []Candidate) {
 // A guestOrder is an order in a guest's story.
 type guestOrder struct {
 	guest    *GuestStory
-	first    *GuestFact // its request, or else its first claim
+	first    *GuestFact // its request, or else its first claim, or the void of its call
 	claim    *GuestFact // the newest
 	inFlight *GuestFact // a launch without an outcome
 	approved []string
@@ -77,6 +77,9 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 		if f.By != "" { // if the guest was waiting, its keep replaces this entry
 			ended = actor(f.By) + " declined "
 		}
+		if o.first == f {
+			ended += f.For + "'s call "
+		}
 		s.add(f, "withdrawn", f.By, because(ended+o.what(), f.Text))
 	case request.TypeExpired:
 		s.add(f, "expired", "", "The request "+o.what()+" expired")
@@ -94,7 +97,7 @@ func (t *storyBuilder) ordered(f *GuestFact) *guestOrder {
 		Nonce: f.Order, NonceShort: SafeLine(f.Order.Short()), At: f.At.UTC(), benign: launch.Benign(in),
 		Class: SafeLine(string(in.Class)), Target: SafeLine(in.Target.String()), Name: SafeLine(f.Name),
 	})
-	if !launch.Benign(in) || f.Type == request.TypeMade {
+	if f.Type == request.TypeMade || (f.Type == op.TypeStarted && !launch.Benign(in)) {
 		s.add(f, "requested", bin.CallerOrNone(f.By), because(o.requested(o.what()), f.Text))
 	}
 	return o

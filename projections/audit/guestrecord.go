@@ -28,6 +28,7 @@ type GuestRecord struct {
 	facts    map[int][]*GuestFact
 	changes  map[int][]change.Change
 	vmids    map[op.Nonce]int
+	calls    map[op.Nonce]GuestFact // see CallOf
 	restores []time.Time
 }
 
@@ -43,6 +44,7 @@ type GuestQuery struct {
 func NewGuestRecord(guest string) *GuestRecord {
 	r := &GuestRecord{
 		guest: strings.TrimSpace(guest), facts: map[int][]*GuestFact{}, changes: map[int][]change.Change{}, vmids: map[op.Nonce]int{},
+		calls: map[op.Nonce]GuestFact{},
 	}
 	r.only, _ = strconv.Atoi(r.guest)
 	return r
@@ -67,7 +69,14 @@ func (r *GuestRecord) observe(e Observed) (f GuestFact, found bool) {
 	if e.Op != nil && e.Op.Started != nil && !r.wants(e.Op.Started.Target.Owner()) {
 		return f, false
 	}
+	if call, isCall := CallOf(e.Event); isCall && r.wants(call.VMID) {
+		r.calls[call.Order] = call
+	}
 	if f, found = e.GuestFact(); found {
+		if call, isFirst := r.calls[f.Order]; isFirst {
+			f.JoinCall(call)
+			delete(r.calls, f.Order)
+		}
 		r.Add(f)
 	}
 	return f, found

@@ -286,6 +286,7 @@ const (
 	asked   = "q" // with its nonce: the document of a request that hasn't ended
 
 	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
+	called     = "c" // with its nonce: a call at the gateway that has neither a request nor an op
 	byRemoval  = "r" // see removalKey
 	byKeep     = "k" // see indexKeep
 	leftovers  = "l" // see leftoverKey

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/leftover"
@@ -119,7 +120,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 15
+const format = 16
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -129,7 +130,7 @@ func (View) Format() int { return format }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream}
+	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream, client.StreamPrefix}
 	return eventstore.Filter{StreamPrefixes: append(projections.OpStreams().StreamPrefixes, others...)}
 }
 
@@ -145,6 +146,10 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	if strings.HasPrefix(string(e.Stream), leftover.ClearedStream) {
 		clearLeftover(view, e.Recorded)
+		return nil
+	}
+	if strings.HasPrefix(string(e.Stream), client.StreamPrefix) {
+		noteCall(view, e.Recorded)
 		return nil
 	}
 	nonceKey := byNonce + projections.Key(e.Stream)
@@ -174,6 +179,9 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		}
 	}
 	if !known {
+		if err := r.takeCall(ctx, view); err != nil {
+			return err
+		}
 		at = []byte(sortKeyOf(r.Began, e.Position))
 		view.Set(nonceKey, at)
 	}
@@ -215,6 +223,7 @@ func readRow(ctx context.Context, view *projections.Changes, key string) (row, e
 func follow(view *projections.Changes, n op.Nonce, e eventstore.Recorded) {
 	switch e.Type {
 	case request.TypeMade:
+		view.Delete(called + string(n))
 		// The view of requests and the audit report what can't be read.
 		if made, err := op.DecodeAs(e.Type, e.Data, new(request.Made)); err == nil {
 			view.Set(asked+string(n), made.Document)

@@ -111,13 +111,14 @@ func (r *reader) addChapters(ctx context.Context, vmid int, chapters []chapter) 
 	return true
 }
 
-// mayMeanEarlierGuest reports whether people signed a writ whose guest neither a request nor a launch has found among these facts.
+// mayMeanEarlierGuest reports whether people signed a writ, or declined a call, whose guest neither a request nor a launch has found
+// among these facts.
 func mayMeanEarlierGuest(facts []audit.GuestFact) bool {
 	found := map[op.Nonce]bool{}
 	for _, f := range facts {
 		found[f.Order] = found[f.Order] || f.Type == request.TypeMade || f.Type == op.TypeLaunching
 	}
 	return slices.ContainsFunc(facts, func(f audit.GuestFact) bool {
-		return f.Type == op.TypeStarted && f.Identity != nil && !f.Standing && !found[f.Order]
+		return (f.Type == op.TypeStarted || f.Type == op.TypeVoided) && f.Identity != nil && !f.Standing && !found[f.Order]
 	})
 }

@@ -25,6 +25,7 @@ func factsKey(vmid int) string { return fmt.Sprintf("f%d/", vmid) }
 
 func headKey(vmid int) string    { return "h" + strconv.Itoa(vmid) }
 func orderKey(n op.Nonce) string { return "o" + string(n) }
+func callKey(n op.Nonce) string  { return "g" + string(n) }
 
 // A label is a name or a VMID, under which chapters are listed.
 type label string
@@ -85,7 +86,19 @@ func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
 
 // Apply implements [projections.Projection].
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) (err error) {
+	if call, isCall := audit.CallOf(&e.Recorded); isCall {
+		view.SetValue(callKey(call.Order), call)
+	}
 	f, found := audit.GuestFactOf(&e.Recorded, e.DecodeOp)
+	if mayFollowCall := f.Type != op.TypeStarted || f.Standing; found && e.Revision == 0 && mayFollowCall {
+		call, err := projections.Row[audit.GuestFact](ctx, view, callKey(f.Order))
+		if err != nil {
+			return err
+		} else if call.Order != "" {
+			f.JoinCall(call)
+			view.Delete(callKey(f.Order))
+		}
+	}
 	var o order
 	if found && f.Order != "" && f.Intent == nil {
 		o, err = projections.Row[order](ctx, view, orderKey(f.Order))
