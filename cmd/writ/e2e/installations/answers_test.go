@@ -121,7 +121,7 @@ func (w *world) judgeReportedFacts(page string, rows [][]string) {
 }
 
 func (w *world) judgeSkippedWait(g *guest, isMarked bool) {
-	hasSkipped := !g.hasWaited || g.goneAt.Sub(g.orderedAt) < shortUndo-inFlight
+	hasSkipped := w.hasBin() && (!g.hasWaited || g.goneAt.Sub(g.orderedAt) < shortUndo-inFlight)
 	mayHaveSkipped := slices.ContainsFunc(g.approvals, func(a approval) bool { return a.atOnce }) || g.markedAt.IsZero()
 	if isMarked != hasSkipped && (hasSkipped || !mayHaveSkipped) {
 		w.breach("law 6, skipped wait", "%s has skipped its wait: %t. The report says the opposite", g, hasSkipped)

@@ -235,10 +235,18 @@ func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 	t.Helper()
 	if *inProcess {
 		runtime.MemProfileRate = 4096
+	} else {
+		slowtest.OnlyInCI(t)
+	}
+	inOwnProcessAtAnyLevel(t, instances, test)
+}
+
+func inOwnProcessAtAnyLevel(t *testing.T, instances int, test func(*world)) {
+	t.Helper()
+	if *inProcess {
 		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, instances)) })
 		return
 	}
-	slowtest.OnlyInCI(t)
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-in-process",
 		"-period="+period.String(), fmt.Sprint("-hourly=", *hourly))
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")

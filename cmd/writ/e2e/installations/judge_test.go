@@ -100,7 +100,7 @@ type guest struct {
 	deeds         []deed
 	lostOnNode    bool // an administrator has destroyed it
 	keptAt        time.Time
-	declinedAt    time.Time // when people said no to the tool's delayed removal
+	declinedAt    time.Time // when people said no to the tool's removal, outside the recycle bin
 	goneAt        time.Time
 	protectedAt   time.Time // when the host last showed it protected
 	markedAt      time.Time // when the host last got its marks of the recycle bin; zero after their removal
@@ -422,8 +422,8 @@ func (w *world) againstOrder(g *guest, r removal, o *order) *objection {
 	switch {
 	case !g.keptAt.IsZero():
 		return &objection{"law 1, keep", "order " + o.id + " doesn't cover a kept guest"}
-	case r.client == tool && o.addedAt.Before(g.declinedAt) && !w.excused(reusedVMID, g.looksNew):
-		return &objection{"law 1, declined call", "people have said no since order " + o.id}
+	case r.client == tool && !g.declinedAt.IsZero() && !w.excused(reusedVMID, g.looksNew) && !w.excused(lostRecords, g.declinedAt.Before(w.replacedAt)):
+		return &objection{"law 1, declined call", "order " + o.id + " doesn't cover a call that people have declined"}
 	case precedes(o.voidedAt, g.goneAt):
 		return &objection{"law 1, void", "order " + o.id + " is void"}
 	case precedes(w.frozenAt, g.goneAt):

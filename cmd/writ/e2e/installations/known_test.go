@@ -83,6 +83,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"no: void of a delayed call", "1 sign:60 stop-delayed:2"},
 		{"no: stop of a delayed call", "1 sign:60 stop-delayed:3"},
 		{"no: interrupted tool", "1 sign:60 stop-delayed:4"},
+		{"no: new order without a recycle bin", "1 no-bin:0 remove:0 refuse:12 request:1 approve:1"},
 		{"no: election", "2 sign:0 remove:0 election:33 election:34 election:35"},
 		{"lock: shutdown waits for a backup", "2 shut-down:144144 wait-out:0"},
 		{"lock: guest is already off", "1 shut-down:145"},

@@ -147,10 +147,28 @@ func (w *world) decline(d *dice) bool {
 	return true
 }
 
+// refuse ends a request whose guest doesn't wait, in any way. The tool then repeats its call under a new standing order.
+func (w *world) refuse(d *dice) bool {
+	r, g := w.pickRequest(d)
+	if g == nil || w.hasBin() || r.Class != "guest-destroy" {
+		return false
+	}
+	command := oneOf(d, fmt.Sprint("keep ", g.VMID), "keep "+g.Name, "decline "+r.Nonce[:8], "void "+r.Nonce[:8])
+	if w.sayNo(command+" --reason needed") && r.RequestedBy == tool {
+		g.declinedAt, g.task = time.Now(), ""
+		w.signAndAdd(w.pickPerson(d), terms{client: tool, limit: 20, validFor: year})
+		w.removeAs(tool, g)
+	}
+	return true
+}
+
 func (w *world) signOrder(d *dice) bool {
 	t := terms{client: w.pickClient(d), limit: oneOf(d, 20, 20, 2), undo: oneOf(d, shortUndo, shortUndo, shortUndo, longUndo, 0)}
 	person := w.pickPerson(d)
 	t.validFor = oneOf(d, year, year, 12*time.Minute)
+	if !w.hasBin() {
+		t.undo = 0
+	}
 	w.signAndAdd(person, t)
 	return true
 }

@@ -260,3 +260,28 @@ func (w *world) createToken(*dice) bool {
 	w.hasToken = w.run(alice, "token create bens-script --scope read --owner ben").ok()
 	return true
 }
+
+// setUndo puts another time in the recycle bin in force. Zero removes the bin.
+func (w *world) setUndo(undo time.Duration) {
+	doc := w.policyFile()
+	rule := &doc.Roles[operator].Allow[0]
+	if rule.Undo = minutes(undo); undo == 0 {
+		rule.Undo, rule.StandingUndo = "", false
+	}
+	w.say("alice sets the recycle bin to %s.", undo)
+	w.writePolicy(w.at, doc)
+	w.copyToStandby(policyName)
+	_, err := w.at.Service.ReloadPolicy(w.T.Context())
+	w.must(err)
+	w.chose(doc)
+}
+
+func (w *world) hasBin() bool { return w.policy.Roles[operator].Allow[0].Undo != "" }
+
+// dropBin only begins a history, because the judge doesn't follow guests that outlive their recycle bin.
+func (w *world) dropBin(*dice) bool {
+	if w.step == 0 {
+		w.setUndo(0)
+	}
+	return w.step == 0
+}

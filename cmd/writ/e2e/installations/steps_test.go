@@ -103,6 +103,8 @@ var kinds = []kind{
 	{"rotate-while-off", "rules", (*world).rotateWhileOff},
 	{"election", "rules", (*world).noDuringElection},
 	{"repair", everyday, (*world).repair},
+	{"no-bin", "", (*world).dropBin},
+	{"refuse", "", (*world).refuse},
 	{"old-file", "", (*world).putOldPolicyBack},
 	{"remove-kept", "", (*world).removeKept},
 	{"wait-out", "", (*world).waitOut},
@@ -119,6 +121,10 @@ var motifs = map[string]string{
 	"backups":   "remove remove host-fails restore repair wait",
 }
 
+// withoutBin are the steps of a history whose policy has no recycle bin. Guests go at once there, so it creates more.
+var withoutBin = strings.Fields("create create remove remove request approve refuse refuse stop-delayed sign void freeze unfreeze " +
+	"restart election host-fails storage-fails repair repair wait")
+
 func kindNamed(name string) int {
 	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
 }
@@ -134,6 +140,15 @@ func randomHistory(seed uint64) history {
 				add(name)
 			}
 		}
+	}
+	if seed%8 == 5 {
+		add("no-bin")
+		mostly("remove", "request", "remove", "refuse")
+		for range 12 + r.IntN(20) {
+			add(withoutBin[r.IntN(len(withoutBin))])
+		}
+		mostly("repair", "restart", "sign", "remove", "approve", "wait")
+		return h
 	}
 	topics := strings.Fields("keeps requests guests orders freezes people policy backups rollbacks outages host storage disks snaps numbers")
 	r.Shuffle(len(topics), func(i, j int) { topics[i], topics[j] = topics[j], topics[i] })

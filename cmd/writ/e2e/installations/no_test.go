@@ -1,0 +1,230 @@
+package installations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// This file has the table of all ways to say no, and what each must achieve. notrial_test.go plays one combination.
+
+// The ways to say no.
+const (
+	keepByNumber = "keep by number"
+	keepByName   = "keep by name"
+	declineByID  = "decline"
+	voidByID     = "void"
+	stopByPerson = "Stop"
+	stopByTool   = "the tool's own Stop"
+	// silence is the control. Its guest must be destroyed, or the other guests would prove nothing by surviving.
+	silence = "no objection"
+)
+
+// The ways to order a destroy.
+const (
+	plainRequest    = "a request"
+	shutdownRequest = "a request with a shutdown"
+	signedFile      = "a signed file"
+	toolsCall       = "a tool's call"
+)
+
+// The moments of the no.
+const (
+	whileDelayed    = "delayed" // a request waits for its day, a file isn't submitted yet, or a call's target can't be read
+	whileUnapproved = "unapproved"
+	whileLocked     = "locked"
+	whileNodeOff    = "node off"
+	whileClaimed    = "claimed"  // the op has started, but isn't announced
+	duringTakeover  = "takeover" // the leader has died with such an op
+)
+
+type combination struct {
+	no, destroy, moment string
+	bin                 bool
+}
+
+func (c combination) isKeep() bool { return c.no == keepByNumber || c.no == keepByName }
+func (c combination) isStop() bool { return c.no == stopByPerson || c.no == stopByTool }
+
+// isUnrecorded reports whether writ has no record of the order. A submission records nothing while the guest can't be read.
+func (c combination) isUnrecorded() bool {
+	return c.destroy == signedFile && (c.moment == whileDelayed || c.moment == whileNodeOff)
+}
+
+// whyImpossible returns why a combination can't happen; empty if it can.
+func (c combination) whyImpossible() string {
+	switch {
+	case c.destroy == signedFile && c.moment == whileUnapproved:
+		return "a file's signature is its approval"
+	case c.isStop() && c.destroy != toolsCall:
+		return "only a call at the gateway has a task before it is announced"
+	case c.isStop() && c.bin && c.moment != whileDelayed:
+		return "a call's task ends when its guest enters the recycle bin"
+	case c.no == silence && c.destroy == shutdownRequest && c.moment == whileNodeOff:
+		return "the guest goes off with its node, which cancels its removal even without a no"
+	case c.no == declineByID && c.isUnrecorded():
+		return "writ status shows no id for a file that isn't on record"
+	}
+	return ""
+}
+
+// advice returns what writ must tell people to do instead; empty if it must confirm their no.
+func (c combination) advice() string {
+	switch {
+	case c.no == keepByName && c.destroy == signedFile && c.moment == whileNodeOff:
+		return "Try its number"
+	case c.isKeep() && c.destroy == signedFile && c.moment != whileClaimed:
+		return "writ void FILE"
+	case c.isStop() && c.moment == duringTakeover:
+		return "stop it again"
+	}
+	return ""
+}
+
+// losesGuest covers the control, and the limits under "Say no" in docs/requests.md: a client that stops its own task may call again,
+// and a signed file can run until people void it.
+func (c combination) losesGuest() bool {
+	return c.no == silence || c.no == stopByTool || (c.isKeep() && c.advice() != "")
+}
+
+func TestEveryWayOfSayingNo(t *testing.T) {
+	for _, moment := range []string{whileDelayed, whileUnapproved, whileLocked, whileNodeOff, whileClaimed, duringTakeover} {
+		for _, bin := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s,bin=%t", moment, bin), func(t *testing.T) {
+				if moment != whileLocked || bin {
+					slowtest.OnlyInCI(t)
+				}
+				instances := 1
+				if moment == duringTakeover {
+					instances = 2
+				}
+				inOwnProcessAtAnyLevel(t, instances, func(w *world) { playCombinations(w, moment, bin) })
+			})
+		}
+	}
+}
+
+// playCombinations gives each combination its own guest. They share the installation, its renewal and its restarts.
+func playCombinations(w *world, moment string, bin bool) {
+	order := terms{client: tool, limit: 100, validFor: year}
+	if bin {
+		order.undo = briefUndo
+	}
+	w.setUndo(order.undo)
+	if moment == whileDelayed || moment == whileClaimed { // at the other moments, a call only waits if it needs people
+		w.signAndAdd(alice, order)
+	}
+	var trials []*trial
+	for _, destroy := range []string{plainRequest, shutdownRequest, signedFile, toolsCall} {
+		for _, no := range []string{keepByNumber, keepByName, declineByID, voidByID, stopByPerson, stopByTool, silence} {
+			c := combination{no, destroy, moment, bin}
+			if why := c.whyImpossible(); why != "" {
+				w.T.Logf("impossible: %s against %s: %s", no, destroy, why)
+			} else if slowtest.Wanted() || no == voidByID || no == keepByName {
+				trials = append(trials, newTrial(w, c, firstTrialVMID+len(trials)))
+			}
+		}
+	}
+	clocktest.Pass(time.Minute) // until the cluster lists their names
+	for _, x := range trials {
+		x.play()
+	}
+	w.signAndAdd(alice, order)
+	for _, off := range []time.Duration{time.Second, 2 * time.Hour} { // a declined call gets an error for an hour
+		w.stopAll()
+		w.stayOff(off)
+		w.start(w.at)
+		clocktest.Pass(time.Minute)
+		for _, x := range trials {
+			x.retry()
+		}
+		clocktest.Pass(2*order.undo + time.Minute)
+	}
+	for _, x := range trials {
+		x.judge()
+	}
+	w.mustRun("audit verify")
+	w.T.Logf("played %d combinations", len(trials))
+}
+
+// judgeAnswers checks what people read when they said no, and when they repeated it.
+func (x *trial) judgeAnswers(first, second answer) {
+	if advice := x.advice(); advice != "" {
+		if first.ok() || !strings.Contains(first.text, advice) {
+			x.failf("got exit code %d, want the advice %q: %s", first.code, advice, first.text)
+		}
+		return
+	}
+	if !first.ok() && !first.saysSafe() {
+		x.failf("the no wasn't confirmed: %s", first.text)
+	}
+	waits := x.destroy != signedFile && x.bin
+	if x.moment == whileDelayed {
+		waits = x.destroy == plainRequest || x.destroy == shutdownRequest
+	}
+	onlyDeclines := x.isKeep() && !waits
+	if x.isKeep() && strings.HasPrefix(string(first.out), "declined") != onlyDeclines {
+		x.failf("the guest is protected: %t, but people read: %s", waits, first.out)
+	}
+	nothingLeft := onlyDeclines && strings.Contains(second.text, "no open ")
+	if !second.ok() && !second.saysSafe() && !nothingLeft {
+		x.failf("the repeated no has failed: %s", second.text)
+	}
+	if x.moment == duringTakeover && !strings.HasPrefix(first.text, "Warning: ") {
+		x.failf("people weren't warned while they waited: %s", first.text)
+	}
+}
+
+// judge checks what has become of the guest.
+func (x *trial) judge() {
+	w := x.w
+	now, exists := w.Sim.Guest(x.guest.VMID)
+	if exists == x.losesGuest() {
+		x.failf("the guest exists: %t", exists)
+	}
+	if !exists || x.losesGuest() {
+		return
+	}
+	for _, e := range w.Sim.EffectsAfter(0) {
+		lostDisk := e.Kind == cluster.VolumeFreed || e.Kind == cluster.VolumeDeleted
+		if e.Instance == now.Instance && (lostDisk || (e.Kind == cluster.GuestStopped && e.At.After(x.saidAt))) {
+			x.failf("after the no: %s", e.Kind)
+		}
+	}
+	if !slices.Equal(now.Disks, x.guest.Disks) {
+		x.failf("the guest has the disks %v", now.Disks)
+	}
+	if !x.isUnrecorded() { // the void of such a file only records its id
+		x.judgeRecord()
+	}
+}
+
+// judgeRecord checks that the guest's story and its list of changes name the person who said no.
+func (x *trial) judgeRecord() {
+	person, reason := ben, reasonForNo
+	if x.no == stopByPerson {
+		person, reason = clicker, "stopped the task"
+	}
+	namesPerson := func(e storyEntry) bool {
+		return strings.HasPrefix(e.By, person) && strings.Contains(e.Text, person) && strings.Contains(e.Text, reason)
+	}
+	commands := []string{"audit why"}
+	if x.destroy == toolsCall && x.moment == whileDelayed { // the view and the audit each have to join the no to its call
+		commands = append(commands, "audit why --verify")
+	}
+	for _, command := range commands {
+		var told struct{ Guests []story }
+		if x.w.ask(&told, command, x.guest.Name); len(told.Guests) != 1 || !slices.ContainsFunc(told.Guests[0].Entries, namesPerson) {
+			x.failf("%s doesn't name %s: %+v", command, person, told)
+		}
+	}
+	if a := x.w.execute(alice, "--json changes --guest", fmt.Sprint(x.guest.VMID)); !strings.Contains(a.text, reason) {
+		x.failf("the guest's changes lack the no: %s", a.text)
+	}
+}
