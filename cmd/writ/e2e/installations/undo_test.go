@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
 )
 
@@ -13,6 +14,7 @@ func TestToolStopsKeptGuestWhileItsKeepIsLifted(t *testing.T) {
 	inOwnProcess(t, 1, func(w *world) {
 		w.signAndAdd(alice, terms{client: tool, undo: shortUndo, limit: 20, validFor: year})
 		renew := func(args ...string) {
+			defer w.inject(cluster.Fault{Kind: cluster.FaultAnswer, Path: storageContent, Status: 500, Reason: "got timeout"})()
 			o := w.orders[len(w.orders)-1]
 			a := w.run(alice, "standing renew --yes --key "+w.keys[alice]+" "+o.id, args...)
 			if !w.addedBy(a.text, o.terms, alice, alice) {

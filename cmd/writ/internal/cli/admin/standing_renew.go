@@ -105,8 +105,8 @@ func readIdentity(ctx context.Context, c *apiclient.Client, vmid int) (none sign
 	if err := c.Get(ctx, fmt.Sprint("/v1/guests/", vmid), &guest); err != nil {
 		return none, err
 	}
-	var plan ops.Plan
-	if err := c.Get(ctx, fmt.Sprintf("/v1/plan?class=%s&type=%s&vmid=%d", op.GuestDestroy, guest.Type, vmid), &plan); err != nil {
+	var plan ops.Plan // of a stop, which doesn't depend on the guest's storages
+	if err := c.Get(ctx, fmt.Sprintf("/v1/plan?class=%s&type=%s&vmid=%d", op.GuestStop, guest.Type, vmid), &plan); err != nil {
 		return none, err
 	}
 	if plan.Expect == nil {
