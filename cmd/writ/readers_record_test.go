@@ -142,6 +142,7 @@ func TestApproversAndAuditorsReadADeclinedCall(t *testing.T) {
 		}
 		w.Sim.EditStorage("local-lvm", func(s *pvesim.Storage) { s.Offline = false })
 		again := ask(w, "alice", op.SnapshotRollback, op.Params{Snapshot: "old"})
+		wantLastNo(w, carol, again, "legal hold")
 		wantLastNo(w, request.Caller{Name: "alice"}, again, "")
 		w.Sign(again)
 		clocktest.Pass(time.Minute)

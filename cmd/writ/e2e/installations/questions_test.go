@@ -88,7 +88,7 @@ func TestExportAnswersTheAuditorsQuestions(t *testing.T) {
 		}
 		w.wantAnswer("--json audit verify"+export, `"alarms":\{"count":1,`, "")
 		page := w.read("q4/report.html")
-		if !regexp.MustCompile(`(?s)"without-order".*"skipped-wait".*would have waited.*"new-key".*has been gone`).MatchString(page) ||
+		if !regexp.MustCompile(`(?s)"without-order".*"skipped-wait".*would have waited.*"new-key".*was gone by`).MatchString(page) ||
 			regexp.MustCompile(`None in this report.*alarms`).MatchString(page) {
 			w.T.Errorf("the report doesn't begin with the worst, or denies the alarm:\n%s", page[strings.Index(page, "<main>"):])
 		}
