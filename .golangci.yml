@@ -163,9 +163,28 @@ linters:
         # Projections read the ledger. They import the domain and their runner, but not each other.
         projections:
           list-mode: strict
-          files: ["**/projections/**", "!**/projections/audit/**", "!$test"]
+          files: ["**/projections/**", "!**/projections/{appliedkeys,audit,recoveryqueue}/**", "!$test"]
           allow: [$gostd, github.com/writ-pve/writ/domain/, github.com/writ-pve/writ/projections$, github.com/writ-pve/writ/internal/text$]
           deny: *pure
+        # The runner and the two core projections work without requests and the gateway.
+        core-projections:
+          list-mode: strict
+          files: ["**/projections/*.go", "**/projections/{appliedkeys,recoveryqueue}/**", "!$test"]
+          allow:
+            - $gostd
+            - github.com/writ-pve/writ/domain/engine/job$
+            - github.com/writ-pve/writ/domain/eventstore$
+            - github.com/writ-pve/writ/domain/op$
+            - github.com/writ-pve/writ/domain/signedop$
+            - github.com/writ-pve/writ/projections$
+            - github.com/go-json-experiment/json$
+          deny: *pure
+        # Every layer uses the helpers in the top-level internal, so they import none of the layers.
+        helpers:
+          list-mode: lax
+          files: ["**/internal/**", "!**/{adapters,cmd,domain,projections}/**", "!$test"]
+          allow: [github.com/writ-pve/writ/internal/]
+          deny: [{pkg: github.com/writ-pve/writ, desc: the top-level internal is below all layers}]
         # The auditor has its own description of the classes. Otherwise it would share the service's mistakes.
         auditor:
           list-mode: strict
