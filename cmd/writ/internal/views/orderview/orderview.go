@@ -46,11 +46,11 @@ type guestRow struct {
 }
 
 // View is the projection that builds the view.
-type View struct{ ledger *pastLedger }
+type View struct{ ledger journal.Ledger }
 
-// New returns the projection, for one runner. It only reads the ledger up to the event that is being applied, so a rebuild produces
+// New returns the projection. It only reads the ledger up to the event that is being applied, so a rebuild produces
 // the same view.
-func New(ledger journal.Ledger) View { return View{&pastLedger{Ledger: ledger}} }
+func New(ledger journal.Ledger) View { return View{ledger} }
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "orders" }
@@ -65,8 +65,7 @@ func (View) Filter() eventstore.Filter {
 
 // Apply implements [projections.Projection].
 func (v View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
-	v.ledger.advanceTo(e.Recorded)
-	u, stream := update{view, v.ledger}, string(e.Stream)
+	u, stream := update{view, pastLedger{v.ledger, e.Position}}, string(e.Stream)
 	if n, ok := op.NonceOfStream(stream); ok {
 		return u.followOrder(ctx, n, e.Type)
 	}
@@ -87,7 +86,7 @@ func (v View) Apply(ctx context.Context, view *projections.Changes, e projection
 // An update applies one event.
 type update struct {
 	view   *projections.Changes
-	ledger *pastLedger
+	ledger pastLedger
 }
 
 func (u update) followOrder(ctx context.Context, n op.Nonce, eventType string) error {

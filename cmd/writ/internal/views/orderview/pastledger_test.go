@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -28,21 +27,9 @@ func TestPastLedgerEndsAtTheAppliedEvent(t *testing.T) {
 		return all
 	}
 	events := collect(store.ReadAll(t.Context(), eventstore.Cursor{}, View{}.Filter()))
-	for name, c := range map[string]struct {
-		ledger  journal.Ledger
-		applied []int
-	}{
-		"a build needs no store": {nil, []int{0, 1, 2}},
-		"after a restart":        {store, []int{1, 2}},
-		"after a failed commit":  {store, []int{0, 1, 2, 1, 2}},
-		"after a rebuild":        {store, []int{0, 1, 0, 1}},
-	} {
-		l := &pastLedger{Ledger: c.ledger}
-		for _, i := range c.applied {
-			l.advanceTo(events[i])
-			if got := collect(l.ReadStream(t.Context(), events[i].Stream, 0)); !reflect.DeepEqual(got, events[:i+1]) {
-				t.Errorf("%s: got %d events at revision %d", name, len(got), i)
-			}
+	for i, e := range events {
+		if got := collect(pastLedger{store, e.Position}.ReadStream(t.Context(), e.Stream, 0)); !reflect.DeepEqual(got, events[:i+1]) {
+			t.Errorf("got %d events at revision %d", len(got), i)
 		}
 	}
 }
