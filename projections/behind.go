@@ -8,13 +8,18 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// A BehindError says that a view is still being built, and how far that has come.
+// A BehindError says that a view is still being built, or has fallen far behind since.
 type BehindError struct {
 	View    string
-	Percent int // of the ledger
+	Percent int // of the ledger, during a build
+
+	lags bool
 }
 
 func (e *BehindError) Error() string {
+	if e.lags {
+		return fmt.Sprintf("the view %q is far behind the ledger", e.View)
+	}
 	return fmt.Sprintf("the view %q is being built, and has read %d%% of the ledger", e.View, e.Percent)
 }
 

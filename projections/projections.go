@@ -9,6 +9,7 @@
 // changes that an event makes are committed together with the checkpoint, so a
 // crash or a commit with an unknown outcome neither skips nor repeats an event. A
 // [Replay] reads the ledger once for all runners whose views are empty.
+// [Runner.ReadCurrent] makes up for the lag, for readers that must not miss an event.
 //
 // An event that can't be decoded affects only its own op: the views mark that op
 // as corrupt (see [Track]) and continue.
@@ -29,8 +30,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Projection defines what a view holds. A Runner calls its methods, never
-// concurrently.
+// A Projection defines what a view holds. Its methods must be safe for concurrent
+// use if the view is read with [Runner.ReadCurrent].
 type Projection interface {
 	// Name identifies the view. It never changes.
 	Name() string
@@ -186,6 +187,25 @@ func Row[T any](ctx context.Context, view Getter, key string) (row T, _ error) {
 	if err != nil || !found {
 		return row, err
 	}
+	return decodeRow[T](data)
+}
+
+// EachRow visits the values under a prefix that were stored as JSON, each with the rest of its key.
+func EachRow[T any](ctx context.Context, view ViewReader, prefix string, visit func(key string, row T)) error {
+	for e, err := range view.Scan(ctx, prefix) {
+		if err != nil {
+			return err
+		}
+		row, err := decodeRow[T](e.Value)
+		if err != nil {
+			return err
+		}
+		visit(e.Key[len(prefix):], row)
+	}
+	return nil
+}
+
+func decodeRow[T any](data []byte) (row T, _ error) {
 	if err := op.Unmarshal(data, &row); err != nil {
 		return row, fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)
 	}

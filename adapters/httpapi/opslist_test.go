@@ -10,14 +10,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
@@ -29,7 +27,6 @@ type fakeStatus struct {
 	page   status.Page
 	counts status.Counts
 	err    error
-	wait   func(ctx context.Context, p eventstore.Position) error
 	asked  []status.Query
 
 	rebuilt []string
@@ -49,8 +46,10 @@ func (f *fakeStatus) Decisions(context.Context, status.Query) (status.DecisionPa
 	return status.DecisionPage{}, nil
 }
 
-func (f *fakeStatus) WaitFor(ctx context.Context, p eventstore.Position) error { return f.wait(ctx, p) }
-func (f *fakeStatus) Lag() projections.Lag                                     { return f.page.Lag }
+func (f *fakeStatus) WaitFor(context.Context, eventstore.Position) error {
+	return errors.ErrUnsupported
+}
+func (f *fakeStatus) Lag() projections.Lag { return f.page.Lag }
 
 // runStatus keeps a view of all ops until the test ends.
 func runStatus(t *testing.T, store eventstore.Store) *status.Ops {
@@ -245,52 +244,31 @@ func TestListResumesFromCursor(t *testing.T) {
 	}
 }
 
-// The list doesn't wait for events that its view ignores.
-func TestAtLeast(t *testing.T) {
+func TestAtLeastReadsCurrentListIfStoredOneIsOlder(t *testing.T) {
 	s := newSite(t)
 	began := viewtest.NewStory(t, s.store, nonce).Started()
-	other, err := s.store.Append(t.Context(), "gate-i-1", eventstore.NoStream(),
-		eventstore.Proposed{ID: eventstore.EventID{1}, Type: op.TypeRefused, Data: []byte("{}")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var waited []eventstore.Position
-	s.status.wait = func(_ context.Context, p eventstore.Position) error {
-		waited = append(waited, p)
-		s.status.page.Lag.Applied = eventstore.After(p)
-		return nil
-	}
-	path := "/v1/ops?at_least=" + at(other.Position)
-	wantStatus(t, s.do(get(path)), 200)
-	if len(waited) != 1 || waited[0] != began.Position {
-		t.Errorf("waited for %v, want the event of the op at %d", waited, began.Position)
-	}
-	wantStatus(t, s.do(get(path)), 200)
-	wantStatus(t, s.do(get("/v1/ops?at_least="+at(0))), 200)
-	if len(waited) != 1 {
-		t.Errorf("waited again for %v, want no more", waited)
+	for i, applied := range []eventstore.Position{began.Position - 1, began.Position} {
+		s.status.page.Lag.Applied = eventstore.After(applied)
+		wantStatus(t, s.do(get("/v1/ops?at_least="+at(began.Position))), 200)
+		if got := s.status.asked[i].Current; got != (i == 0) {
+			t.Errorf("with the list at %d of %d: got Current %t", applied, began.Position, got)
+		}
 	}
 }
 
-func TestAtLeastTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		began := viewtest.NewStory(t, s.store, nonce).Started()
-		s.status.wait = func(ctx context.Context, _ eventstore.Position) error {
-			<-ctx.Done()
-			return ctx.Err()
-		}
-		asked := time.Now()
-		w := s.do(get("/v1/ops?at_least=" + at(began.Position)))
-		wantStatus(t, w, 503)
-		if p := problemOf(t, w); p.Reason != "view-behind" || w.Header().Get("Retry-After") == "" || time.Since(asked) != 10*time.Second {
-			t.Errorf("problem %+v after %v, want view-behind after 10s, with Retry-After", p, time.Since(asked))
-		}
-	})
+func TestAtLeastFailsIfListCannotCatchUp(t *testing.T) {
 	s := newSite(t)
 	began := viewtest.NewStory(t, s.store, nonce).Started()
-	s.store.OnRead = func(storetest.ReadCall) (int, error) { return 0, errors.New("disk on fire") }
-	wantStatus(t, s.do(get("/v1/ops?at_least="+at(began.Position))), 503)
+	for err, want := range map[error]string{
+		&projections.BehindError{}: "view-behind", context.DeadlineExceeded: "view-behind", errors.New("disk on fire"): "unavailable",
+	} {
+		s.status.err = err
+		w := s.do(get("/v1/ops?at_least=" + at(began.Position)))
+		wantStatus(t, w, 503)
+		if p := problemOf(t, w); p.Reason != want || w.Header().Get("Retry-After") == "" {
+			t.Errorf("%v: got %+v, want %s with Retry-After", err, p, want)
+		}
+	}
 }
 
 // at returns the cursor after a position, for use in a query.

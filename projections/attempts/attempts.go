@@ -4,8 +4,8 @@
 // copy of the ledger has acted.
 //
 // A credential is created at the host only after its announcement is durable. To recognise
-// this ledger's own, ask the host first, then wait until this view has caught up, then ask
-// the view.
+// this ledger's own, ask the host first, and then read this view with
+// [projections.Runner.ReadCurrent].
 package attempts
 
 import (

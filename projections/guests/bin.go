@@ -87,15 +87,18 @@ func (b *Bin) update(ctx context.Context) error {
 			return err
 		}
 		guests := make(map[int]*bin.Guest)
-		from, err := scan(ctx, b.view, func(r *row) {
-			if !r.Corrupt && r.Guest.InBin() {
-				guests[r.Guest.Order.Target.Owner()] = &r.Guest
-			}
+		err := b.view.ReadCaughtUp(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
+			b.from = applied
+			return projections.EachRow(ctx, view, present, func(_ string, r row) {
+				if !r.Corrupt && r.Guest.InBin() {
+					guests[r.Guest.Order.Target.Owner()] = &r.Guest
+				}
+			})
 		})
 		if err != nil {
 			return err
 		}
-		b.guests, b.from = guests, from
+		b.guests = guests
 	}
 	// The view also moves past the events of other streams, which the next update then needn't search.
 	reached, _ := b.from.Position()

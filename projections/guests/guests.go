@@ -5,13 +5,10 @@ package guests
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -76,55 +73,19 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 }
 
 // A List reads the view. Its methods may be called concurrently with everything.
-type List struct {
-	view   *projections.Runner
-	ledger eventstore.Reader
-}
+type List struct{ view *projections.Runner }
 
-// New returns the list of a view whose projection is View. What the view lacks is read from the ledger.
-func New(view *projections.Runner, ledger eventstore.Reader) *List {
-	return &List{view: view, ledger: ledger}
-}
+// New returns the list of a view whose projection is View.
+func New(view *projections.Runner, _ eventstore.Reader) *List { return &List{view: view} }
 
-// Streams returns at least the streams of all guests that need care at a time: those in the view, and all with events that the
-// view doesn't have yet.
-func (l *List) Streams(ctx context.Context, now time.Time) ([]string, error) {
-	var all []string
-	from, err := scan(ctx, l.view, func(r *row) {
-		if r.Corrupt || r.Guest.NeedsCare(now) {
-			all = append(all, r.Guest.Stream)
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	for e, err := range l.ledger.ReadAll(ctx, from, View{}.Filter()) {
-		if err != nil {
-			return nil, err
-		}
-		if bin.IsStream(string(e.Stream)) {
-			all = append(all, string(e.Stream))
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
-}
-
-// scan calls each for the guests that aren't gone, and returns how much of the ledger the view holds.
-func scan(ctx context.Context, view *projections.Runner, each func(*row)) (from eventstore.Cursor, err error) {
-	err = view.ReadCaughtUp(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
-		from = applied
-		for e, err := range view.Scan(ctx, present) {
-			var r row
-			if err == nil {
-				err = op.Unmarshal(e.Value, &r)
+// Streams returns the streams of all guests that need care at a time, in order.
+func (l *List) Streams(ctx context.Context, now time.Time) (all []string, err error) {
+	err = l.view.ReadCurrent(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+		return projections.EachRow(ctx, view, present, func(stream string, r row) {
+			if r.Corrupt || r.Guest.NeedsCare(now) {
+				all = append(all, stream)
 			}
-			if err != nil {
-				return fmt.Errorf("list the guests that wait: %w", err)
-			}
-			each(&r)
-		}
-		return nil
+		})
 	})
-	return from, err
+	return all, err
 }

@@ -97,15 +97,11 @@ func (q *Queue) LeftProtected(ctx context.Context) ([]Item, error) { return q.li
 
 func (q *Queue) list(ctx context.Context, prefix string) ([]Item, error) {
 	var items []Item
-	for e, err := range q.view.Scan(ctx, prefix) {
-		if err != nil {
-			return nil, fmt.Errorf("list the recovery queue: %w", err)
-		}
-		r, err := parse(e.Value)
-		if err != nil {
-			return nil, fmt.Errorf("list the recovery queue: %w", err)
-		}
-		items = append(items, r.item(eventstore.StreamID(op.StreamPrefix+e.Key[len(prefix):])))
+	err := projections.EachRow(ctx, q.view, prefix, func(key string, r row) {
+		items = append(items, r.item(eventstore.StreamID(op.StreamPrefix+key)))
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list the recovery queue: %w", err)
 	}
 	slices.SortFunc(items, func(a, b Item) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Stream, b.Stream))
@@ -220,22 +216,9 @@ func (r *row) fenceStands() bool { return r.State == op.StateFailedClean && r.Fe
 // find returns the row of an op and its key; zero if there is none.
 func find(ctx context.Context, view *projections.Changes, key string) (r row, rowKey string, err error) {
 	for _, prefix := range []string{listed, clean, left} {
-		data, found, err := view.Get(ctx, prefix+key)
-		if err != nil {
-			return row{}, "", err
-		}
-		if found {
-			r, err := parse(data)
+		if r, err := projections.Row[row](ctx, view, prefix+key); err != nil || r.State != 0 {
 			return r, prefix + key, err
 		}
 	}
 	return row{}, "", nil
-}
-
-func parse(data []byte) (row, error) {
-	var r row
-	if err := op.Unmarshal(data, &r); err != nil {
-		return row{}, fmt.Errorf("an entry of the view can't be read, clear it to build it again: %w", err)
-	}
-	return r, nil
 }

@@ -61,6 +61,8 @@ type Query struct {
 	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
 	KeepsOnce bool
 
+	// Current makes List include every event that is on record, or fail.
+	Current bool
 	// After is the Next of the previous page; nil for the first.
 	After *Cursor
 	// Limit is the page size, 1 to MaxLimit.
@@ -137,14 +139,18 @@ func (o *Ops) Lag() projections.Lag { return o.view.Lag() }
 
 // HadGuest reports whether any op on record was about a guest with this number.
 func (o *Ops) HadGuest(ctx context.Context, vmid int) (had bool, err error) {
-	err = o.view.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+	find := func(view projections.ViewReader, _ eventstore.Cursor) error {
 		for e, err := range view.Scan(ctx, guestKey(vmid)) {
 			if had = err == nil && len(e.Value) > 0; had || err != nil {
 				return err
 			}
 		}
 		return nil
-	})
+	}
+	// Callers skip thousands of used VMIDs in a row, and only a no can be outdated.
+	if err = o.view.Read(ctx, find); err == nil && !had {
+		err = o.view.ReadCurrent(ctx, find)
+	}
 	return had, err
 }
 
@@ -189,8 +195,16 @@ func (o *Ops) List(ctx context.Context, q Query) (page Page, err error) {
 	case q.After != nil && q.After.Format != format:
 		return Page{}, &ForeignCursorError{q.After.Format, format}
 	}
+	read := o.view.Read
+	if q.Current {
+		read = o.view.ReadCurrent
+	}
 	lag := o.view.Lag() // before the snapshot, which is then at least as recent
-	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+	err = read(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
+		if q.Current {
+			lag = o.view.Lag() // a build may have ended meanwhile
+			lag.Applied = applied
+		}
 		page, err = list(ctx, view, q)
 		return err
 	})

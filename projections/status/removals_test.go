@@ -67,16 +67,6 @@ func TestFailedRemovals(t *testing.T) {
 	}
 }
 
-func TestFailedRemovalsIncludeThoseThatTheViewLacks(t *testing.T) {
-	s, ahead := newSite(t), storetest.NewMemory(ledger)
-	s.reach(s.story(1).Voided())
-	viewtest.NewStory(t, ahead, viewtest.Nonce(1)).Voided()
-	launch(viewtest.NewStory(t, ahead, viewtest.Nonce(2)))
-	if got, err := s.ops.FailedRemovals(t.Context(), ahead, 105); err != nil || len(got) != 1 {
-		t.Errorf("got %+v, %v; want the op behind the view", got, err)
-	}
-}
-
 // A countingLedger counts the streams that are read.
 type countingLedger struct {
 	eventstore.Reader

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,11 +36,6 @@ const (
 	stateInFlight = "in-flight"
 	// stateFailed matches both failure states.
 	stateFailed = "failed"
-
-	// behindTime is the timeout for at_least.
-	behindTime = 10 * time.Second
-	// lookAhead limits how many events are read at a time to find those that a view lacks.
-	lookAhead = 1000
 )
 
 // A Filter selects the ops of a list or a count. The web page and writ ops ls use it, too.
@@ -71,7 +67,7 @@ type opsInput struct {
 
 	Limit   int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of operations to return."`
 	Cursor  string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page. It also works with different filters."`
-	AtLeast string `query:"at_least" maxLength:"160" doc:"A ledger cursor, from an event or from as_of. The service waits up to 10 s for the list to reach it."`
+	AtLeast string `query:"at_least" maxLength:"160" doc:"A ledger cursor, from an event or from as_of. The list includes every event up to it."`
 }
 
 // OpList is one page of ops.
@@ -141,14 +137,21 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 		return nil, p
 	}
 	if in.AtLeast != "" {
-		if p := a.awaitList(ctx, in.AtLeast); p != nil {
+		cursor, p := a.ReadCursor(ctx, "query.at_least", in.AtLeast)
+		if p != nil {
 			return nil, p
 		}
+		want, _ := cursor.Position()
+		applied, _ := a.Status.Lag().Applied.Position()
+		q.Current = applied < want
 	}
 	page, err := a.Status.List(ctx, q)
 	switch {
 	case errors.As(err, new(*status.ForeignCursorError)):
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
+	case q.Current && (errors.As(err, new(*projections.BehindError)) || errors.Is(err, context.DeadlineExceeded)):
+		why := cmp.Or(page.Lag.Behind(), errors.New("the list is behind the ledger"))
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, why.Error()+"; retry, or omit at_least")
 	case err != nil:
 		return nil, a.Fault(ctx, "list ops", err)
 	}
@@ -248,63 +251,6 @@ func statesOf(asked []string) []status.State {
 		}
 	}
 	return states
-}
-
-// awaitList waits until the list includes everything up to a cursor.
-func (a *api) awaitList(ctx context.Context, text string) *route.Problem {
-	c, p := a.ReadCursor(ctx, "query.at_least", text)
-	if p != nil {
-		return p
-	}
-	want, ok := c.Position()
-	if !ok {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, behindTime)
-	defer cancel()
-	for {
-		missing, found, err := a.newestMissing(ctx, want)
-		if err != nil {
-			return a.Fault(ctx, "check the list's progress", err)
-		}
-		if !found {
-			return nil
-		}
-		err = a.Status.WaitFor(ctx, missing)
-		if behind, ok := errors.AsType[*projections.BehindError](err); ok {
-			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, behind.Error()+"; retry, or omit at_least")
-		} else if err != nil {
-			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, fmt.Sprintf(
-				"the list hasn't reached position %d yet; retry, or omit at_least", want))
-		}
-	}
-}
-
-// newestMissing returns the position of an event up to want that the list lacks, if there is one. The progress of
-// the list can't be compared with want: it only advances with events of ops and requests.
-func (a *api) newestMissing(ctx context.Context, want eventstore.Position) (last eventstore.Position, found bool, err error) {
-	applied := a.Status.Lag().Applied
-	if at, ok := applied.Position(); ok && at >= want {
-		return 0, false, nil
-	}
-	n := 0
-	for e, err := range a.Ledger.ReadAll(ctx, applied, projections.OpStreams()) {
-		if err != nil {
-			if route.CorruptionObstacle(err).Exists() {
-				return 0, false, nil // the view can't get past this event either
-			}
-			return 0, false, err
-		}
-		if e.Position > want {
-			break
-		}
-		last, found = e.Position, true
-		n++
-		if n == lookAhead {
-			break
-		}
-	}
-	return last, found, nil
 }
 
 func itemOf(o *status.Op) OpItem {

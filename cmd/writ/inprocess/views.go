@@ -17,7 +17,7 @@ func (s *Service) AppliedKeys(ctx context.Context) iter.Seq2[appliedkeys.Entry, 
 		var page appliedkeys.Page
 		for more := true; more; more = page.Next != 0 {
 			err := s.readView(ctx, appliedkeys.View{}, func(ctx context.Context, view *projections.Runner) (err error) {
-				page, err = appliedkeys.New(view).List(ctx, page.Next, appliedkeys.MaxLimit)
+				page, err = appliedkeys.Current(view).List(ctx, page.Next, appliedkeys.MaxLimit)
 				return err
 			})
 			if err != nil {
@@ -37,7 +37,7 @@ func (s *Service) AppliedKeys(ctx context.Context) iter.Seq2[appliedkeys.Entry, 
 // and those with a corrupt stream.
 func (s *Service) RecoveryQueue(ctx context.Context) (items []recoveryqueue.Item, err error) {
 	err = s.readView(ctx, new(recoveryqueue.Queue), func(ctx context.Context, view *projections.Runner) error {
-		return view.Read(ctx, func(rows projections.ViewReader, _ eventstore.Cursor) (err error) {
+		return view.ReadCurrent(ctx, func(rows projections.ViewReader, _ eventstore.Cursor) (err error) {
 			items, err = recoveryqueue.New(rows).List(ctx)
 			return err
 		})
@@ -45,20 +45,12 @@ func (s *Service) RecoveryQueue(ctx context.Context) (items []recoveryqueue.Item
 	return items, err
 }
 
-// readView calls read once a view has all events that are on record now, so that a program sees the ops that it has just run.
+// readView calls read once a view is built.
 func (s *Service) readView(ctx context.Context, p projections.Projection, read func(context.Context, *projections.Runner) error) error {
 	return s.whileOpen(ctx, func(ctx context.Context) error {
 		view := s.service.View(p.Name())
 		if err := view.WaitCaughtUp(ctx); err != nil {
 			return err
-		}
-		for e, err := range s.service.Store.ReadAll(ctx, view.Lag().Applied, p.Filter()) {
-			if err == nil {
-				err = view.WaitFor(ctx, e.Position)
-			}
-			if err != nil {
-				return err
-			}
 		}
 		return read(ctx, view)
 	})

@@ -184,7 +184,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
 		LastUses: func(ctx context.Context) (map[string]time.Time, error) {
-			return keyview.LastUses(ctx, s.views.keys, s.Store)
+			return keyview.LastUses(ctx, s.views.keys)
 		},
 		Audience: s.Audience, Policy: s.policyInForce, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,

@@ -134,11 +134,12 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	log := slog.New(slog.DiscardHandler)
 	view := viewtest.NewMemory()
 	announced := attempts.New(view)
+	runner := projections.New(w.store, "memory", view, announced, log)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = projections.New(w.store, "memory", view, announced, log).Run(ctx)
+		_ = runner.Run(ctx)
 	}()
 	w.t.Cleanup(func() { cancel(); <-ended })
 
@@ -151,7 +152,7 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	p.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: gate.On{VMIDs: []string{"100-199"}}}}
 	_, err = w.book.Enforce(w.t.Context(), p, op.Digest{})
 	w.must(err)
-	s := &Service{Host: host, views: views{announcedAttempts: announced}, opts: Options{Log: log}}
+	s := &Service{Host: host, views: views{attempts: runner, announcedAttempts: announced}, opts: Options{Log: log}}
 	s.userConfig.service = s
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),

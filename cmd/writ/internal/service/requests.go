@@ -11,8 +11,10 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
@@ -86,10 +88,10 @@ func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order
 func (s *Service) unfinished(ctx context.Context) ([]op.Nonce, error) {
 	calls, err := s.openCalls(ctx, clock.System{}.Now())
 	var nonces []op.Nonce
-	unread := s.views.inFlight.CheckBuilt(ctx) // InFlight would wait for the whole build
-	if unread == nil {
-		nonces, unread = recoveryqueue.InFlight(s.Store, s.views.inFlight)(ctx)
-	}
+	unread := s.views.inFlight.ReadCurrent(ctx, func(view projections.ViewReader, _ eventstore.Cursor) (err error) {
+		nonces, err = recoveryqueue.New(view).Nonces(ctx)
+		return err
+	})
 	for _, call := range calls {
 		nonces = append(nonces, call.Nonce)
 	}

@@ -2,22 +2,17 @@ package service
 
 import (
 	"context"
-	"errors"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/highwater"
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/restore"
-)
-
-// A token that the view doesn't know belongs to another copy of the ledger, unless the view is only
-// delayed. So wait for the view.
-const (
-	viewTimeout = 10 * time.Second
-	viewLooks   = 100 * time.Millisecond
+	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/attempts"
 )
 
 // compareEvery leaves time to write a deleted trace again within a minute.
@@ -59,28 +54,22 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	if err != nil || len(at) == 0 {
 		return nil, err
 	}
-	for waited := time.Duration(0); ; waited += viewLooks {
-		var foreign []string
-		for _, c := range at {
-			_, _, known, err := s.views.announcedAttempts.By(ctx, c)
-			if err != nil {
-				return nil, err
-			}
-			if !known {
-				foreign = append(foreign, c)
-			}
-		}
-		if len(foreign) == 0 {
-			return nil, nil
-		}
-		if waited >= viewTimeout {
-			// The alarm is permanent, so check the ledger itself: the view may be delayed.
-			return ledger.UnknownAttempts(ctx, s.Store, func(func(string) bool) ([]string, error) { return foreign, nil })
-		}
-		if err := (clock.System{}).Wait(ctx, viewLooks); err != nil {
-			return nil, errors.Join(err, viewReady(s.views.attempts))
-		}
+	dropKnown := func(view projections.ViewReader, _ eventstore.Cursor) error {
+		at = slices.DeleteFunc(at, func(c string) bool {
+			_, _, known, _ := attempts.New(view).By(ctx, c)
+			return known
+		})
+		return nil
 	}
+	// The view only saves a search of the ledger, so its errors don't matter. The stored view also works during an outage.
+	if _ = s.views.attempts.Read(ctx, dropKnown); len(at) > 0 {
+		_ = s.views.attempts.ReadCurrent(ctx, dropKnown)
+	}
+	if len(at) == 0 {
+		return nil, nil
+	}
+	// The alarm is permanent, so the ledger itself decides.
+	return ledger.UnknownAttempts(ctx, s.Store, func(func(string) bool) ([]string, error) { return at, nil })
 }
 
 // announcedAt returns where the ledger has announced a credential, according to the view. Attempts

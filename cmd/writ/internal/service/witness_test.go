@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/restore"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/attempts"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -54,6 +56,9 @@ func withCopies(t *testing.T, test func(t *testing.T, copyWith func(...rawEvent)
 				Host: host, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)},
 				views: views{announcedAttempts: attempts.New(viewtest.NewMemory())},
 			}}
+			// The view never runs, so the ledger decides.
+			c.views.attempts = projections.New(c.Store, "memory", viewtest.NewMemory(), new(attempts.Announced), slog.New(slog.DiscardHandler))
+			c.views.attempts.LimitWaits(buildPatience)
 			c.record(events...)
 			return c
 		})

@@ -67,7 +67,7 @@ func TestLastUsesAreRightHoweverFarTheViewLags(t *testing.T) {
 					synctest.Wait()
 				}
 			}
-			if got, err := LastUses(t.Context(), view, store); err != nil || !maps.EqualFunc(got, want, time.Time.Equal) {
+			if got, err := LastUses(t.Context(), view); err != nil || !maps.EqualFunc(got, want, time.Time.Equal) {
 				t.Errorf("with %d events in the view: got %v, %v", applied+1, got, err)
 			}
 		})

@@ -53,17 +53,7 @@ func Index(view *projections.Runner) restore.TraceIndex {
 		defer cancel()
 		err := view.ReadCaughtUp(ctx, func(rows projections.ViewReader, applied eventstore.Cursor) error {
 			upTo, _ = applied.Position()
-			for row, err := range rows.Scan(ctx, prefix) {
-				var ref restore.TraceRef
-				if err == nil {
-					err = op.Unmarshal(row.Value, &ref)
-				}
-				if err != nil {
-					return err
-				}
-				refs = append(refs, ref)
-			}
-			return nil
+			return projections.EachRow(ctx, rows, prefix, func(_ string, ref restore.TraceRef) { refs = append(refs, ref) })
 		})
 		if err != nil {
 			return nil, 0, fmt.Errorf("read the view of traces, which may still be building: %w", err)
