@@ -37,6 +37,8 @@ type Description struct {
 	GrantedByTopic bool
 	// NoStandingOrders: people approve each op.
 	NoStandingOrders bool
+	// MayPass: a policy's without_approval can let such calls pass the gateway.
+	MayPass bool
 
 	// Requests has the only request that an op sends, for each kind of target that the class acts on.
 	Requests map[Kind]Request
@@ -52,6 +54,8 @@ type Description struct {
 	Takes Loss
 	// Stops says how a running guest is stopped; empty if it continues.
 	Stops string
+	// KeepsRun: the op interrupts a guest, but its process goes on. So other requests for that run stay open.
+	KeepsRun bool
 	// ChangesConfig: the op changes the guest's configuration, or the host refuses it for protected guests.
 	// So it waits while a fence protects the guest.
 	ChangesConfig bool
@@ -64,6 +68,9 @@ type Description struct {
 	// Order and Outcome describe an op in lists before and after it runs: "Stop", "stopped". Part is the
 	// affected part of the target; empty for all of it.
 	Order, Outcome, Part string
+	// Button is what a person clicks in the host's page, as in "alice clicked Stop". Verb is what a standing order allows, as in
+	// "may stop guests". Signers read both.
+	Button, Verb string
 	// Headline is the op in one line, and Losses is what can't be restored. Signers read both, so benign
 	// classes have neither. Placeholders are {target}, {node}, {volume}, {pool}, {disk}, {snapshot},
 	// {archive}, {grace} (the time for a guest to shut down) and {volumes} (a line for each volume of the

@@ -64,8 +64,27 @@ func TestEveryClassIsDescribed(t *testing.T) {
 				return
 			}
 			wrong(d.Headline == "" || len(d.Losses) == 0, "Headline, Losses: people read them before they sign")
+			wrong(d.Button == "", "Button: approvers read what a person clicked in Proxmox VE")
+			wrong(onGuest == (d.Verb == ""), "Verb: a standing order says what it may do to guests, and names other classes")
+			wrong(d.MayPass && d.Takes != class.TakesNothing, "MayPass: a call that takes data away needs approval")
 			wrong(!onGuest && d.Expects == class.NoSubject, "Expects: nothing would tell its target from the next one of its name")
 		})
+	}
+}
+
+// A description that omits one of these facts looks complete, so each class states them here again.
+func TestEveryClassThatInterruptsAGuestStatesItsFacts(t *testing.T) {
+	type facts struct{ MayPass, KeepsRun bool }
+	stated := map[string]facts{
+		"guest-stop": {true, false}, "guest-shutdown": {true, false}, "guest-reboot": {true, false}, "guest-reset": {true, true},
+		"backup-offline": {false, false},
+	}
+	for _, d := range class.All() {
+		want, isStated := stated[d.Name]
+		interrupts := d.Requires(class.Running) || (d.Stops != "" && d.Takes == class.TakesNothing)
+		if got := (facts{d.MayPass, d.KeepsRun}); got != want || isStated != interrupts {
+			t.Errorf("%s has %+v: decide both in its description, and add it to this test in domain/class/class_test.go", d.Name, got)
+		}
 	}
 }
 

@@ -47,7 +47,7 @@ var backupOffline = Description{
 	Stops:    "is shut down for the backup, and started again",
 	Rights:   backupRights,
 	Looks:    backupLooks,
-	Order:    "Shut down and back up", Outcome: "backed up",
+	Order:    "Shut down and back up", Outcome: "backed up", Button: "Backup", Verb: "shut down and back up",
 	Headline: "SHUT DOWN FOR A BACKUP {target}",
 	Losses:   []string{"whatever it is doing; it is started again"},
 }

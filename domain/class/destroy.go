@@ -36,7 +36,7 @@ var guestDestroy = Description{
 		{Object: "/vms", Privilege: "VM.Backup", Why: seeBackups},
 		{Object: "/storage", Privilege: "Datastore.AllocateSpace", Why: seeBackups, Instead: "Datastore.Allocate"},
 	},
-	Order: "Destroy", Outcome: "destroyed",
+	Order: "Destroy", Outcome: "destroyed", Button: "Remove", Verb: "destroy",
 	Headline: "DESTROY {target}",
 	Losses:   []string{"its configuration and snapshots", "{volumes}"},
 }

@@ -5,18 +5,20 @@ var powerClasses = []*Description{&guestStop, &guestShutdown, &guestReboot, &gue
 // guestStop is like pulling the plug.
 var guestStop = Description{
 	Name:     "guest-stop",
+	MayPass:  true,
 	Requests: power("stop", map[string]string{"overrule-shutdown": "{overrule_shutdown}"}),
 	Params:   []Param{{Name: "overrule_shutdown", Loss: "a shutdown that is under way: it is broken off (overrule_shutdown)"}},
 	Needs:    []Condition{Unlocked, OutsideHA, Running},
 	Stops:    "as by pulling the plug",
 	Rights:   powerRights,
-	Order:    "Stop", Outcome: "stopped",
+	Order:    "Stop", Outcome: "stopped", Button: "Stop", Verb: "stop",
 	Headline: "STOP (as by pulling the plug) {target}",
 	Losses:   []string{"whatever it is doing, and what it has not written to its disks yet"},
 }
 
 var guestShutdown = Description{
 	Name:     "guest-shutdown",
+	MayPass:  true,
 	Requests: power("shutdown", map[string]string{"timeout": "{timeout}", "forceStop": "{force_stop}"}),
 	Params: []Param{
 		{Name: "timeout"},
@@ -25,19 +27,20 @@ var guestShutdown = Description{
 	Needs:  []Condition{Unlocked, OutsideHA, Running},
 	Stops:  "is asked to shut down",
 	Rights: powerRights,
-	Order:  "Shut down", Outcome: "shut down",
+	Order:  "Shut down", Outcome: "shut down", Button: "Shutdown", Verb: "shut down",
 	Headline: "SHUT DOWN {target}",
 	Losses:   []string{"whatever it is doing{grace}"},
 }
 
 var guestReboot = Description{
 	Name:     "guest-reboot",
+	MayPass:  true,
 	Requests: power("reboot", map[string]string{"timeout": "{timeout}"}),
 	Params:   []Param{{Name: "timeout"}},
 	Needs:    []Condition{Unlocked, OutsideHA, Running},
 	Stops:    "is asked to shut down, and started again",
 	Rights:   powerRights,
-	Order:    "Reboot", Outcome: "rebooted",
+	Order:    "Reboot", Outcome: "rebooted", Button: "Reboot", Verb: "reboot",
 	Headline: "REBOOT {target}",
 	Losses:   []string{"whatever it is doing{grace}"},
 }
@@ -45,12 +48,14 @@ var guestReboot = Description{
 // guestReset presses the reset button of a virtual machine. Its process goes on, so only the task shows that it was done.
 var guestReset = Description{
 	Name:     "guest-reset",
+	MayPass:  true,
 	Since:    "0.1.0",
 	Requests: map[Kind]Request{VM: {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/status/reset", Task: "qmreset"}},
 	Needs:    []Condition{Unlocked, Running},
 	Stops:    "as by pressing the reset button",
+	KeepsRun: true,
 	Rights:   powerRights,
-	Order:    "Reset", Outcome: "reset",
+	Order:    "Reset", Outcome: "reset", Button: "Reset", Verb: "reset",
 	Headline: "RESET (as by pressing the button) {target}",
 	Losses:   []string{"whatever it is doing, and what it has not written to its disks yet"},
 }

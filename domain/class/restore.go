@@ -71,7 +71,7 @@ var restoreOverwrite = Description{
 		{Object: "/vms", Privilege: "VM.Backup", Must: true, Why: seeBackups},
 		{Object: "/storage", Privilege: "Datastore.AllocateSpace", Must: true, Why: seeBackups, Instead: "Datastore.Allocate"},
 	},
-	Order: "Replace", Outcome: "replaced",
+	Order: "Replace", Outcome: "replaced", Button: "Restore", Verb: "overwrite",
 	Headline: "RESTORE A BACKUP OVER {target}",
 	Losses:   []string{"its configuration and snapshots", "{volumes}", "all of this even if the restore of {archive} fails half-way"},
 }

@@ -23,7 +23,7 @@ var snapshotRollback = Description{
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Snapshot.Rollback", On: OnGuest}, startAfterwards},
 	Looks:         []Look{seeDisks},
-	Order:         "Roll back", Outcome: "rolled back",
+	Order:         "Roll back", Outcome: "rolled back", Button: "Rollback", Verb: "roll back",
 	Headline: "ROLL BACK to snapshot {snapshot}: {target}",
 	Losses: []string{
 		"everything written to its disks, and every change of its configuration, since snapshot {snapshot}",
@@ -53,7 +53,7 @@ var snapshotDelete = Description{
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Snapshot", On: OnGuest}},
 	Looks:         []Look{seeDisks},
-	Order:         "Delete", Outcome: "deleted", Part: "snapshot",
+	Order:         "Delete", Outcome: "deleted", Part: "snapshot", Button: "Remove", Verb: "delete snapshots of",
 	Headline: "DELETE SNAPSHOT {snapshot} of {target}",
 	Losses:   []string{"the way back to snapshot {snapshot}"},
 }

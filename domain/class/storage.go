@@ -11,7 +11,7 @@ var volumeDelete = Description{
 	Takes:    TakesVolume,
 	Rights:   []Right{{Privilege: "Datastore.Allocate", On: OnStorage}},
 	Looks:    []Look{seeDisks},
-	Order:    "Delete", Outcome: "deleted",
+	Order:    "Delete", Outcome: "deleted", Button: "Remove",
 	Headline: "DELETE {target}",
 	Losses:   []string{"volume {volume} with all that is on it; the host does not ask whether something uses it"},
 }
@@ -32,7 +32,7 @@ var backupDelete = Description{
 		{Object: "/vms", Privilege: "VM.Backup", Must: true, Why: seeBackups},
 		{Object: "/storage", Privilege: "Datastore.AllocateSpace", Must: true, Why: seeBackups, Instead: "Datastore.Allocate"},
 	},
-	Order: "Delete", Outcome: "deleted",
+	Order: "Delete", Outcome: "deleted", Button: "Remove",
 	Headline: "DELETE BACKUP {volume} (node {node})",
 	Losses:   []string{"backup {volume}, with its notes and log"},
 }
@@ -60,7 +60,7 @@ var poolWipe = Description{
 		{Privilege: "Datastore.Allocate", On: OnStorages, When: RemovingStorages, Why: "remove the storages on a pool with it"},
 	},
 	Looks: []Look{{Object: "/storage", Privilege: "Datastore.Allocate", Why: "see all that lies on a pool", ForPlans: true}},
-	Order: "Wipe", Outcome: "wiped",
+	Order: "Wipe", Outcome: "wiped", Button: "Remove",
 	Headline: "WIPE {target}",
 	Losses:   []string{"everything on {pool}"},
 }
@@ -84,7 +84,7 @@ var diskWipe = Description{
 	Expects: DiskThere,
 	Needs:   []Condition{DiskNotUsed},
 	Takes:   TakesContent,
-	Order:   "Wipe", Outcome: "wiped",
+	Order:   "Wipe", Outcome: "wiped", Button: "Remove",
 	Headline: "WIPE {target}",
 	Losses:   []string{"everything on {disk}"},
 }

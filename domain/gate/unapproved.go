@@ -19,7 +19,7 @@ type PowerRule struct {
 
 // PowerClasses returns the classes that a PowerRule can name.
 func PowerClasses() []op.Class {
-	return []op.Class{op.GuestStop, op.GuestShutdown, op.GuestReboot, op.GuestReset}
+	return slices.DeleteFunc(op.Classes(), func(c op.Class) bool { return !c.About().MayPass })
 }
 
 // powerRules checks the section without_approval.

@@ -161,8 +161,8 @@ func (d *Desk) opThatEndedRun(ctx context.Context, h History) string {
 	}
 	for _, n := range nonces {
 		o, err := d.loadOp(ctx, n)
-		if err != nil || o.State != op.StateSucceeded || o.Started.Class == op.GuestReset {
-			continue // a reset doesn't end the run
+		if err != nil || o.State != op.StateSucceeded || o.Started.Class.About().KeepsRun {
+			continue
 		}
 		u, err := signedop.Parse(o.Started.Envelope)
 		if err != nil {

@@ -81,15 +81,32 @@ func value(path, param string) string {
 	return "1"
 }
 
-func (w write) judge(param string) call.Verdict {
+func (w write) judge(param string) call.Verdict { return w.judgeWith(param, value(w.path, param)) }
+
+func (w write) judgeWith(param, value string) call.Verdict {
 	c := call.Call{Method: w.method, Path: inPath.Replace(w.path), Params: call.Params{}}
 	for name, values := range needed[w.String()] {
 		c.Params[name] = values
 	}
 	if param != "" {
-		c.Params[param] = []string{value(w.path, param)}
+		c.Params[param] = []string{value}
 	}
 	return call.Judge(c)
+}
+
+// Many tools send every switch of a call, such as skiplock=0.
+func TestEveryClassAcceptsSwitchesThatAreOff(t *testing.T) {
+	for _, w := range writes(t) {
+		bare := w.judge("")
+		if bare.Kind != call.Orders || bare.Intent.About().CarriesCall {
+			continue
+		}
+		for _, param := range w.params {
+			if v := w.judgeWith(param, "0"); v.Kind != call.Orders {
+				t.Errorf("%s with %s=0 is %s\nAdd it to the class, or to ignored in adapters/gateway/call/orders.go", w, param, told(v))
+			}
+		}
+	}
 }
 
 // The file lists the verdict on every write, and the parameters that change it. It is meant for reviewers.

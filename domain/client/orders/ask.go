@@ -74,10 +74,7 @@ func reason(call opCall, m client.Meaning, why string) string {
 		from = ", from " + call.by.Address
 	}
 	if call.by.Page {
-		did := request.Click{Person: personOf(call.by.Client), Button: buttonLabel(call.in.Class)}.String()
-		if call.in.About().CarriesCall {
-			did = request.Click{Person: personOf(call.by.Client)}.String()
-		}
+		did := request.Click{Person: personOf(call.by.Client), Button: call.in.About().Button}.String()
 		said = append(said, did+from)
 		if m.Verdict != client.Means && !m.Unseen {
 			said = append(said, m.Why)
@@ -90,27 +87,6 @@ func reason(call opCall, m client.Meaning, why string) string {
 	}
 	said = slices.DeleteFunc(append(said, why), func(s string) bool { return s == "" })
 	return text.Clip(strings.Join(said, ". "), maxReason) // a plain cut could end in a space, which no document allows
-}
-
-// buttonLabel is what the host's page writes on the button for a class.
-func buttonLabel(c op.Class) string {
-	switch c { //nolint:exhaustive // the others are about things that are removed
-	case op.GuestStop:
-		return "Stop"
-	case op.GuestShutdown:
-		return "Shutdown"
-	case op.GuestReboot:
-		return "Reboot"
-	case op.GuestReset:
-		return "Reset"
-	case op.SnapshotRollback:
-		return "Rollback"
-	case op.RestoreOverwrite:
-		return "Restore"
-	case op.BackupOffline:
-		return "Backup"
-	}
-	return "Remove"
 }
 
 // personOf shortens a client's name to that of the person, if it is one who signed in: "alice@pve" is "alice".

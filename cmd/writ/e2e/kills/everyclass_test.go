@@ -13,6 +13,10 @@ func TestEveryClassCanBeOrdered(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, build(t), filepath.Join(t.TempDir(), "cluster"))
 	for n, turn := range turns(rand.New(rand.NewPCG(1, 1))) {
+		if c.people.Executors()[turn.class()] == nil {
+			t.Errorf("%s: add its driver to adapters/proxmox/executor", turn.about.Name)
+			continue
+		}
 		made, err := c.newTarget(n, turn)
 		if err != nil {
 			t.Errorf("%s of a %s: %v", turn.about.Name, turn.on, err)

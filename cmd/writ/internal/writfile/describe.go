@@ -281,21 +281,16 @@ func StandingHeadline(s signedop.StandingOrder) string {
 
 // mayDo describes the allowed operations.
 func mayDo(s signedop.StandingOrder) string {
-	verbs := map[op.Class]string{
-		op.GuestDestroy: "destroy", op.GuestStop: "stop", op.GuestShutdown: "shut down", op.GuestReboot: "reboot",
-		op.RestoreOverwrite: "overwrite",
-		op.SnapshotRollback: "roll back", op.SnapshotDelete: "delete snapshots of",
-	}
-	if s.Only.OwnSnapshots {
-		verbs[op.SnapshotDelete] = "delete only the snapshots that it made through the gateway, of"
-	} else if s.IsRotation() {
-		verbs[op.SnapshotDelete] = "delete anyone's snapshots named " + orList(s.Only.Snapshots) + ", of"
-	}
 	var guests, others []string
 	for _, c := range s.Classes {
-		if verb := verbs[c]; verb != "" {
+		switch verb := c.About().Verb; {
+		case c == op.SnapshotDelete && s.Only.OwnSnapshots:
+			guests = append(guests, "delete only the snapshots that it made through the gateway, of")
+		case c == op.SnapshotDelete && s.IsRotation():
+			guests = append(guests, "delete anyone's snapshots named "+orList(s.Only.Snapshots)+", of")
+		case verb != "":
 			guests = append(guests, verb)
-		} else {
+		default:
 			others = append(others, "order "+string(c))
 		}
 	}
