@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -62,17 +60,6 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	if s.opts.Config.Serve.ProxmoxNotes {
 		waiting = g.waitingOn
 	}
-	inBin := func(ctx context.Context, vmid int) bool {
-		if recycled == nil {
-			return false
-		}
-		all, err := recycled(ctx)
-		if errors.As(err, new(*projections.BehindError)) {
-			waits, err := desk.Waiting(ctx, vmid) // the guest's stream needs no view
-			return err != nil || waits != nil
-		}
-		return err != nil || all[vmid] != nil
-	}
 	return gateway.New(gateway.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher, CarryKeep: s.Desk.CarryKeep,
 		Harmless: &orders.ConditionChecker{
@@ -81,7 +68,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 			Orders:      desk,
 			Protects:    s.Engine.Protects,
 			CheckFences: s.Desk.CheckFences,
-			InBin:       inBin,
+			InBin:       g.mayBeInBin,
 		},
 		Engine:            s.promptEngine(),
 		ArchiveStorages:   s.Host.ArchiveStorages,
@@ -101,6 +88,12 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		VMIDs:     g.vmids,
 		PeekGuest: g.peekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
 	})
+}
+
+// mayBeInBin reads a guest's own stream, because the answer lets a client remove its protection.
+func (g *gatewayServer) mayBeInBin(ctx context.Context, vmid int) bool {
+	guest, err := bin.Load(ctx, g.service.Store, bin.GuestStream(vmid))
+	return err != nil || guest.InBin()
 }
 
 // lastRecycled returns the guests in the recycle bin, even while the ledger is unavailable. A restored ledger can list a guest whose

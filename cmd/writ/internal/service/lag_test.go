@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -62,5 +63,17 @@ func TestReadersMissNothingWhileViewsLag(t *testing.T) {
 				t.Errorf("views %s late: got %v, %v, want the void nonce", late, page.Entries, err)
 			}
 		})
+	}
+}
+
+func TestUnreadableGuestMayBeInRecycleBin(t *testing.T) {
+	store := storetest.NewFaulty(storetest.NewMemory(faultLedger))
+	g := gatewayServer{service: &Service{Store: &ledger.Ledger{Store: store}}}
+	if g.mayBeInBin(t.Context(), 105) {
+		t.Error("a guest without a stream counts as in the recycle bin")
+	}
+	store.OnRead = func(storetest.ReadCall) (int, error) { return 0, errors.New("disk") }
+	if !g.mayBeInBin(t.Context(), 105) {
+		t.Error("an unreadable guest counts as outside the recycle bin")
 	}
 }
