@@ -3,7 +3,6 @@ package orders
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/host"
@@ -94,12 +93,15 @@ func (t Task) WithoutOthers() Task {
 	switch {
 	case !t.namesOthers:
 	case t.delayed:
-		t.Waits = "delayed: " + hiddenReason(t.Order.Nonce, t.Waits)
+		t.Waits = t.hiddenDelay()
 	case t.untried:
-		end, why, _ := strings.Cut(t.Exit, ": ")
-		t.Exit = end + ": " + hiddenReason(t.Order.Nonce, why)
+		t.Exit = t.hiddenDelay()
 	default:
 		t.Exit = inUseElsewhere
 	}
 	return t
+}
+
+func (t Task) hiddenDelay() string {
+	return delayError{t.delay.outcome, hiddenReason(t.Order.Nonce, t.delay.cause)}.Error()
 }

@@ -164,9 +164,9 @@ func (d *Desk) resume(pending pendingCall) {
 		case !p.task.untried, o.Refused != nil && p.delay == nil:
 			return nil
 		case left <= 0:
-			return d.refuse(ctx, pending, whyGivenUp("after "+text.DurationInWords(client.CallTimeout), p.delay))
+			return d.refuse(ctx, pending, journal.FitText(givenUp(false, p.delay).Error()))
 		case !awaited && now.Sub(pending.adoptedAt) >= pollTimeout:
-			return d.refuse(ctx, pending, whyGivenUp("when its caller stopped waiting", p.delay))
+			return d.refuse(ctx, pending, journal.FitText(givenUp(true, p.delay).Error()))
 		case !awaited, pending.by.Client == "", lead.Suspended != nil:
 			return nil //nolint:nilerr // its status names a halt
 		}
@@ -193,15 +193,26 @@ func (pending pendingCall) withRecord(o *client.Order, delay *client.Delayed) pe
 	return pending
 }
 
-// gaveUp begins the reason of a call that has ended while it was delayed. It is on record, so it is part of the format.
-const gaveUp = "writ gave up on this call "
+// These begin the reason of a call that has ended while it was delayed. They are on record, so they are part of the format.
+const (
+	gaveUp     = "writ gave up on this call "
+	callerLeft = gaveUp + "when its caller stopped waiting"
+)
 
-func whyGivenUp(when string, last *client.Delayed) string {
-	why := "writ was interrupted, or couldn't reach its ledger"
-	if last != nil {
-		why = last.Why
+// A delayError says what has become of a call, and why. Only the cause can name other guests.
+type delayError struct{ outcome, cause string }
+
+func (e delayError) Error() string { return e.outcome + ": " + e.cause }
+
+func givenUp(hasCallerLeft bool, last *client.Delayed) delayError {
+	outcome, cause := gaveUp+"after "+text.DurationInWords(client.CallTimeout), "writ was interrupted, or couldn't reach its ledger"
+	if hasCallerLeft {
+		outcome = callerLeft
 	}
-	return journal.FitText(gaveUp + when + ", and it won't run later: " + why)
+	if last != nil {
+		cause = last.Why
+	}
+	return delayError{outcome + ", and it won't run later", cause}
 }
 
 // reread returns an order and its progress as they are on record now.

@@ -61,7 +61,8 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
 	if p.delay = in.Delays.Current(o); p.delay != nil && p.task.untried {
-		p.task.delayed, p.task.namesOthers, p.task.Waits = true, true, "delayed: "+p.delay.Why
+		p.task.delay = delayError{"delayed", p.delay.Why}
+		p.task.delayed, p.task.namesOthers, p.task.Waits = true, true, p.task.delay.Error()
 	}
 	if p.task.Phase == Waiting && s.StandingOrder == "" {
 		if err := d.addWaits(ctx, &p.task); err != nil {
@@ -143,7 +144,9 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		t.end(s.Why, at)
 		t.Until = o.Refused.Until
 		// A call that has timed out ends with the reason of its delay.
-		t.namesOthers = len(in.Delays) > 0 && strings.HasPrefix(s.Why, gaveUp)
+		if n := len(in.Delays); n > 0 && strings.HasPrefix(s.Why, gaveUp) {
+			t.namesOthers, t.delay = true, givenUp(strings.HasPrefix(s.Why, callerLeft), in.Delays[n-1])
+		}
 	case timedOut && in.Op.Voided != nil && len(s.ApprovedBy) > 0:
 		t.end("its request expired before it could run", at)
 	case s.Outcome == request.OutcomeExpired, timedOut:

@@ -61,6 +61,8 @@ type Task struct {
 	asked bool
 	// delayed: it is untried, and the reason is on record.
 	delayed bool
+	// delay is the text of Waits while it is delayed, and of Exit after writ has given up on it.
+	delay delayError
 	// namesOthers: see NamesOthers.
 	namesOthers bool
 }
