@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -40,8 +39,8 @@ type Host interface {
 // A Lister lists requests. It may lag behind the ledger.
 type Lister interface {
 	// List returns a page of the requests of a caller, or of all if of is empty, and where the next page begins. Open
-	// requests come first, then the newest. The page covers at least the events up to newest.
-	List(ctx context.Context, of string, q Query, newest eventstore.Position) (page []op.Nonce, next string, err error)
+	// requests come first, then the newest. The page covers every event on record. The position is unused.
+	List(ctx context.Context, of string, q Query, _ eventstore.Position) (page []op.Nonce, next string, err error)
 	// Open returns at least all requests that are open when it is called.
 	Open(ctx context.Context) ([]op.Nonce, error)
 }
@@ -113,7 +112,6 @@ type Desk struct {
 	cfg       Config
 	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
-	newest    atomic.Uint64 // position of the newest event that this process has appended
 
 	initLock   chan struct{} // holds one element while initTerm runs
 	restore    restoreProgress

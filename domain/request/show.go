@@ -93,7 +93,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 	if by.ReadsAll {
 		of = ""
 	}
-	nonces, next, err := d.cfg.Requests.List(ctx, of, q, d.position())
+	nonces, next, err := d.cfg.Requests.List(ctx, of, q, 0)
 	if err != nil {
 		return Page{}, err
 	}
@@ -108,9 +108,9 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 		case err != nil:
 			return Page{}, unavailable("the requests can't be read: %v", err)
 		case h.State == "" || !by.mayRead(h) || !q.selects(h):
-			continue // the list lags behind the ledger
+			continue
 		}
-		// The list lags behind the op, too.
+		// The list lags behind the op.
 		if r := d.showListed(ctx, h, stored); q.matchesState(r) {
 			page.Requests = append(page.Requests, r)
 		}
@@ -138,7 +138,7 @@ func (d *Desk) CountDamaged(ctx context.Context) (damaged int, _ error) {
 
 // Nonces is List for a caller that may see all requests, and needn't read them. The list lags behind their ops.
 func (d *Desk) Nonces(ctx context.Context, q Query) (page []op.Nonce, next string, err error) {
-	return d.cfg.Requests.List(ctx, "", q, d.position())
+	return d.cfg.Requests.List(ctx, "", q, 0)
 }
 
 // closed sorts open requests before all others.

@@ -3,15 +3,13 @@ package request
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 func (d *Desk) journal(n op.Nonce) journal.Updater[History] {
-	return journal.New(positionTracker{d.cfg.Store, &d.newest}, d.cfg.Clock, streamOf(n))
+	return journal.New(d.cfg.Store, d.cfg.Clock, streamOf(n))
 }
 
 // update appends the event that decide returns for an existing request, if any. It calls decide again if
@@ -48,28 +46,3 @@ func (d *Desk) header(h History, n op.Nonce, epoch uint64) Header {
 	at := latest(d.cfg.Clock.Now().UTC(), h.newest()) // the clock may have been set back
 	return Header{Nonce: n, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: at}
 }
-
-// A positionTracker holds the position of the newest event that was appended through it.
-type positionTracker struct {
-	eventstore.Store
-
-	newest *atomic.Uint64
-}
-
-func (t positionTracker) Append(
-	ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed,
-) (eventstore.Appended, error) {
-	got, err := t.Store.Append(ctx, stream, at, events...)
-	if err != nil {
-		return got, err
-	}
-	position := uint64(got.Position)
-	for {
-		seen := t.newest.Load()
-		if position <= seen || t.newest.CompareAndSwap(seen, position) {
-			return got, nil
-		}
-	}
-}
-
-func (d *Desk) position() eventstore.Position { return eventstore.Position(d.newest.Load()) }
