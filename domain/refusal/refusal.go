@@ -38,6 +38,8 @@ func (e *RefusedError) Error() string {
 // done, unless Why says otherwise.
 type UnavailableError struct {
 	Why string
+	// Cause is Why without its warning about a guest; empty if Why has no such warning.
+	Cause string
 	// Halted means that a retry only helps after people have ended the service's halt.
 	Halted bool
 	// Damaged means that a record is damaged, or needs a newer version. A retry doesn't help.

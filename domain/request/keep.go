@@ -35,7 +35,10 @@ func WarnNotSafe(cause string) string {
 // undecidedKeep adds the warning to a keep's temporary error.
 func undecidedKeep(err error) error {
 	if away, ok := errors.AsType[*UnavailableError](err); ok {
-		return &UnavailableError{Why: WarnNotSafe(away.Why), Halted: away.Halted, Damaged: away.Damaged, Lasting: away.Lasting}
+		warned := *away
+		warned.Cause = cmp.Or(away.Cause, away.Why)
+		warned.Why = WarnNotSafe(warned.Cause)
+		return &warned
 	}
 	return err
 }

@@ -27,7 +27,7 @@ func TestKeepSaysWhetherARetryCanHelp(t *testing.T) {
 				})
 				_, err := w.desk.Keep(t.Context(), desk, *r.Plan.Target.Guest, "")
 				away, ok := errors.AsType[*request.UnavailableError](err)
-				if !ok || away.Damaged != damaged || !strings.Contains(away.Why, request.NotSafe) {
+				if !ok || away.Damaged != damaged || away.Why != request.NotSafe+". The cause: "+away.Cause {
 					t.Fatalf("%s, %v: got %#v", prefix, cause, err)
 				}
 				if damaged && (strings.Contains(away.Why, "again") || strings.Count(away.Why, "writ audit verify") != 1) {
