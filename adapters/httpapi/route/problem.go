@@ -78,7 +78,7 @@ type Problem struct {
 
 	Halted  bool `json:"halted,omitzero" doc:"The service has halted, so a retry only helps after people have ended the halt."`
 	Damaged bool `json:"damaged,omitzero" doc:"A record is damaged, or needs a newer version, so a retry doesn't help."`
-	Lasting bool `json:"lasting,omitzero" doc:"The cause is no outage of the ledger. For example, another instance leads."`
+	Lasting bool `json:"lasting,omitzero" doc:"A quick retry won't help. For example, the ledger has moved to another store."`
 
 	Resume string `json:"resume,omitempty" doc:"With cursor-lost: the cursor at which the ledger continues after the restore, or start."`
 
