@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 
 const requireTool = createRequire(new URL('../tools/scripts/', import.meta.url));
 const globals = requireTool('globals');
-const page = ['adapters/webpage/static/**'];
+const page = ['adapters/webpage/static/**', 'cmd/writ/internal/demo/standin/**'];
 
 export default [
   requireTool('@eslint/js').configs.recommended,
