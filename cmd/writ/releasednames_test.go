@@ -42,7 +42,7 @@ func TestReleasedNamesStay(t *testing.T) {
 	}
 	for _, list := range lists {
 		names := strings.Fields(read(t, list))
-		if len(names) < 20 {
+		if len(names) == 0 { // a list only has the names that its release added
 			t.Errorf("%s has %d names, want those of a release", list, len(names))
 		}
 		for _, name := range names {

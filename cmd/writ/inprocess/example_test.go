@@ -58,7 +58,7 @@ func ExampleExecutor() {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	exec := func(ctx context.Context, call inprocess.Call) (upid string, err error) {
-		if call.Secret == "" { // only writ may send this call
+		if call.Secret == "" { // such as the wipe of a disk
 			return inprocess.Send(ctx, call)
 		}
 		pve := proxmox.NewClient("", proxmox.WithHTTPClient(once), proxmox.WithAPIToken(call.TokenID, call.Secret))
