@@ -46,7 +46,7 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 
 func unavailableProblem(err *request.UnavailableError) *route.Problem {
 	p := route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, err.Error())
-	p.Halted, p.Damaged, p.Lasting = err.Halted, err.Damaged, err.Lasting
+	p.Cause, p.Halted, p.Damaged, p.Lasting = err.Cause, err.Halted, err.Damaged, err.Lasting
 	return p
 }
 

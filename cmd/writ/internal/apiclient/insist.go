@@ -1,15 +1,14 @@
 package apiclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/request"
 )
 
 const (
@@ -49,7 +48,7 @@ func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
 		in.until = began.Add(insistFor)
 		if !in.console.JSON {
 			fmt.Fprintf(in.console.Err, "Warning: %s.\nThe service can't confirm it now: %s.\nTrying again for up to a minute.\n",
-				in.warning, console.Safe(console.Plain(strings.TrimPrefix(p.Detail, request.WarnNotSafe("")))))
+				in.warning, console.Safe(console.Plain(cmp.Or(p.Cause, p.Detail))))
 		}
 	}
 	return time.Until(in.until) > insistPause+time.Since(began) && clock.System{}.Wait(ctx, insistPause) == nil

@@ -31,6 +31,7 @@ func TestInsistRepeatsForAMinuteInAll(t *testing.T) {
 		seconds, warnings int
 	}{
 		"outage":  {seconds: 54, warnings: 1},
+		"keep":    {problem: route.Problem{Detail: "careful: no database", Cause: "no database"}, seconds: 54, warnings: 1},
 		"json":    {json: true, seconds: 54},
 		"standby": {problem: route.Problem{Lasting: true}, seconds: 10},
 		"halt":    {problem: route.Problem{Halted: true}, seconds: 10},

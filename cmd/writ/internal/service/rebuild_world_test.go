@@ -330,7 +330,7 @@ func TestKeepDuringBuildWorksOrNamesTheView(t *testing.T) {
 				isKept := len(sitetest.LoadWait(t, w.Service.Store, 105).Keeps) > 0
 				warning, end, _ := strings.Cut(out, "Trying again")
 				explains := strings.Contains(warning, `"`+c.view+`"`) && strings.Contains(end, request.NotSafe)
-				if isKept != c.keeps || (code == 0) != c.keeps || explains == c.keeps {
+				if isKept != c.keeps || (code == 0) != c.keeps || explains == c.keeps || strings.Count(warning, request.NotSafe) > 1 {
 					t.Errorf("the guest is kept: %t; got %d and\n%s", isKept, code, out)
 				}
 			})
