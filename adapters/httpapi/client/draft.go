@@ -21,7 +21,8 @@ import (
 )
 
 // SignWrit drafts a writ for a guest and signs it, as writ sign does. It refuses if the guest with that number has another name than
-// r.Expect. The writ only runs while the op would destroy the same things as now. It doesn't use the recycle bin.
+// r.Expect. The writ only runs while the op would destroy the same things as now. It doesn't use the recycle bin. SignWrit can't
+// check the MAC address of a virtual machine that has a UUID, so it refuses an r.Expect with one.
 //
 // r needs Intent, Expect and Reason, and [Removal] sets all three. Role defaults to operator, and ValidFor to an hour. The key's owner is
 // the requester. SignWrit needs the scope read, and records nothing. Each call returns a new writ, so save it before you submit it.
@@ -42,6 +43,10 @@ func (c *Client) SignWrit(ctx context.Context, r Request, key signedop.Signer) (
 	if !isExpected(*r.Expect, *plan.Expect) {
 		return nil, fmt.Errorf("expect: guest %d is %q, and not the expected %q, so nothing was signed",
 			r.Intent.Target.Guest.VMID, plan.Expect.Name, strings.TrimSpace(r.Expect.Name+" "+r.Expect.MAC))
+	}
+	if r.Expect.MAC != "" && len(plan.Expect.MACs) == 0 {
+		return nil, fmt.Errorf("expect: the plan of guest %d has no MAC address to compare with %s, so nothing was signed: "+
+			"omit Expect.MAC, or use Request and Sign", r.Intent.Target.Guest.VMID, r.Expect.MAC)
 	}
 	session, err := get[httpapi.Session](ctx, c, "/v1/session")
 	if err != nil {

@@ -70,6 +70,7 @@ func TestSignWritOnlySignsForNamedGuest(t *testing.T) {
 		"qemu 102":  func(r *client.Request) { r.Intent.Target.Guest.VMID = 102 },
 		"lxc 100":   func(r *client.Request) { r.Intent.Target.Guest.Type = op.LXC },
 		"Expect":    func(r *client.Request) { r.Expect = nil },
+		"MAC":       func(r *client.Request) { r.Expect.MAC = "BC:24:11:00:00:99" },
 		"requests":  func(r *client.Request) { r.In = "14d" },
 		"valid_for": func(r *client.Request) { r.ValidFor = "soon" },
 	} {
