@@ -146,7 +146,7 @@ type delivery struct {
 	alarms  alarmLog // see progress
 	probe   lossProbe
 
-	binReadAt time.Time // only for pollState, like binPause
+	binReadAt time.Time // only for pollState while it runs, like binPause
 	binPause  time.Duration
 	shortWait atomic.Bool // a short wait has begun since the recycle bin was read
 }
@@ -206,10 +206,17 @@ func (d *delivery) sendRemaining(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := d.handleState(ctx, d.cfg.Now(ctx)); err != nil {
-		return err
+	// The recycle bin comes last, because a large one may take longer to read than Finish waits.
+	d.binPause = 0
+	for _, read := range []func(context.Context) []Notice{d.cfg.Now, d.readBin} {
+		if err := d.handleState(ctx, read(ctx)); err != nil {
+			return err
+		}
+		if err := d.sendHeld(ctx); err != nil {
+			return err
+		}
 	}
-	return d.sendHeld(ctx)
+	return nil
 }
 
 // resume reads the recipient's progress. A new recipient starts at the end of the ledger.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -21,6 +22,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/inprocess"
 	"github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -76,6 +79,28 @@ func TestShortProgramSendsItsNoticeOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestShortProgramAnnouncesGuestInRecycleBinOnce(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		s := newSite(t)
+		phone := s.addPhone(http.StatusOK)
+		opened := s.open(inprocess.Options{})
+		c, removal := opened.Client(inprocesstest.Person), client.Removal("qemu", 101, "db-1", "retired")
+		must(c.Sign(t.Context(), must(c.Request(t.Context(), removal)), removal, s.Key))
+		clocktest.Pass(3 * time.Second)
+		wantCloseWithin(t, opened, time.Second)
+		var last string
+		for len(phone) > 0 {
+			last = <-phone
+		}
+		if !strings.Contains(last, "db-1 is in the recycle bin") {
+			t.Errorf("got the last notice %q, want the one about the recycle bin", last)
+		}
+		if wantCloseWithin(t, s.open(inprocess.Options{}), time.Second); len(phone) > 0 {
+			t.Errorf("the next run sent %q", <-phone)
+		}
+	})
 }
 
 func TestCloseGivesUpOnUnreachableRecipient(t *testing.T) {
@@ -148,6 +173,26 @@ func TestClientActsForPersonUntilServiceIsDone(t *testing.T) {
 		if <-opened.Done(); !kept {
 			t.Error("the events lack the keep")
 		}
+	})
+}
+
+func TestFailureOfServiceClosesDone(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		s, listen := newSite(t), localenv.Listen
+		var socket net.Listener
+		localenv.Listen = func(ctx context.Context, kind, address string) (_ net.Listener, err error) { // until the bubble ends
+			socket, err = listen(ctx, kind, address)
+			return socket, err
+		}
+		opened := must(inprocess.Open(t.Context(), s.Config, inprocess.Options{Log: io.Discard}))
+		sitetest.NoError(t, socket.Close())
+		if clocktest.Pass(time.Second); !route.Ended(opened.Done()) {
+			t.Error("Done is still open")
+		}
+		if err := opened.Close(); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("Close returned %v, want the failure", err)
+		}
+		wantError(t, opened.RunJob(t.Context(), snapshot("late"), nil, forbidden(t)), net.ErrClosed)
 	})
 }
 
