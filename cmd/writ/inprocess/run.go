@@ -23,8 +23,6 @@ const (
 	readyTimeout      = 5 * time.Second
 )
 
-var notSubmitted = job.Answer{Outcome: job.Unavailable, Detail: "nothing was done"}
-
 // RunJob checks that a writ orders what the program intends, lets exec send the call, and waits for the op's end. writ is the content
 // of a file from writ sign. With a writ, the intent may omit a guest's node. It is always safe to pass the same writ again.
 //
@@ -50,7 +48,7 @@ func (s *Service) RunJob(ctx context.Context, intent op.Intent, writ []byte, exe
 	// The engine calls the delegate only after the gate has verified this very envelope.
 	x := new(execution)
 	sub.Delegate = x.delegateTo(exec, sub.Intent.Clone(), doc)
-	answer := notSubmitted
+	answer := notSubmitted(sub)
 	interrupted := s.whileOpen(ctx, func(ctx context.Context) error {
 		if ctx.Err() == nil {
 			answer = s.claim(ctx, sub)
@@ -104,6 +102,14 @@ func unreadable(err error) JobResult {
 	}
 }
 
+// notSubmitted is the answer for a job that hasn't reached the engine. Only the ledger knows whether an earlier call has run its writ.
+func notSubmitted(sub job.Submission) job.Answer {
+	if len(sub.Envelope) == 0 {
+		return job.Answer{Outcome: job.Unavailable, Detail: "nothing was done"}
+	}
+	return job.Answer{Outcome: job.Unavailable, Uncertain: true, Detail: "this call did nothing, but an earlier one may have run the writ"}
+}
+
 // claim submits a job, and waits out a fence. Only an open installation lifts fences, and each start begins their time again. So a
 // short program that gave up here would never get past one.
 func (s *Service) claim(ctx context.Context, sub job.Submission) job.Answer {
@@ -111,7 +117,7 @@ func (s *Service) claim(ctx context.Context, sub job.Submission) job.Answer {
 	case <-s.service.Ready(): // right after Open, the engine doesn't know its fences yet
 	case <-time.After(readyTimeout): // it is safe to go on, because a claimed op waits for that, too
 	case <-ctx.Done():
-		return notSubmitted
+		return notSubmitted(sub)
 	}
 	for {
 		claiming, cancel := context.WithTimeout(ctx, ops.ClaimTimeout)

@@ -222,13 +222,37 @@ func TestLostCallWithoutFenceIsUnknown(t *testing.T) {
 
 func TestEndedContextIsUnknownOnceJobIsSubmitted(t *testing.T) {
 	withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
-		wantError(t, opened.RunJob(within(t, 0), destroy(100), s.writ, forbidden(t)), context.DeadlineExceeded)
+		wantError(t, opened.RunJob(within(t, 0), snapshot("late"), nil, forbidden(t)), context.DeadlineExceeded)
 		must(s.Sim.Inject(cluster.Fault{Kind: cluster.TaskDelay, VMID: 100, Stage: "lock", Delay: 5 * time.Second}))
 		r := opened.RunJob(within(t, time.Second), destroy(100), s.writ, inprocess.Send)
 		wantError(t, r, context.DeadlineExceeded, inprocess.ErrUnknown)
 		if r := opened.RunJob(t.Context(), destroy(100), s.writ, forbidden(t)); !r.AlreadyApplied {
 			t.Errorf("got %+v, want the first call's op to go on", r)
 		}
+	})
+}
+
+func TestEndedContextIsUnknownBeforeClaimIsCertain(t *testing.T) {
+	withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
+		silence := must(s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointReply, Path: "/nodes/*/qemu/100/config", Times: -1}))
+		defer silence.Release()
+		r := opened.RunJob(within(t, time.Second), snapshot("nightly"), nil, forbidden(t))
+		if wantError(t, r, context.DeadlineExceeded, inprocess.ErrUnknown); r.Decision != (inprocess.Decision{}) {
+			t.Errorf("got %+v, want no decision yet", r)
+		}
+	})
+}
+
+func TestRepeatStaysUnknownIfItIsNotSubmitted(t *testing.T) {
+	withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
+		must(s.Sim.Inject(cluster.Fault{Kind: cluster.TaskDelay, VMID: 100, Stage: "lock", Delay: 5 * time.Second}))
+		ctx := within(t, time.Second)
+		for range 2 {
+			wantError(t, opened.RunJob(ctx, destroy(100), s.writ, inprocess.Send), context.DeadlineExceeded, inprocess.ErrUnknown)
+		}
+		sitetest.NoError(t, opened.Close())
+		wantError(t, opened.RunJob(t.Context(), destroy(100), s.writ, forbidden(t)), inprocess.ErrUnknown)
+		s.wantDestroys(1)
 	})
 }
 
