@@ -397,6 +397,45 @@ func TestDeclinedCallGoesToPeopleUnderANewStandingOrder(t *testing.T) {
 	})
 }
 
+func TestDeclineHoldsForOneClientAndThirtyDays(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, c := range map[string]struct {
+		declined string // whose call
+		after    time.Duration
+		want     orders.Phase
+	}{
+		"after 29 days":  {standingtest.Client, 29 * day, orders.Waiting},
+		"after 31 days":  {standingtest.Client, 31 * day, orders.Ended},
+		"another client": {"ansible", 2 * time.Hour, orders.Ended},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newService(t)
+				s.makes()
+				first := orders.Caller{Client: c.declined, AuthID: c.declined + "@pve!tf"}
+				if _, err := prepared(t, s.orders, first, op.Intent{Class: op.GuestDestroy, Target: at105}); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := s.requests.Withdraw(t.Context(), people, s.open()[0].Nonce, "no"); err != nil {
+					t.Fatal(err)
+				}
+				s.orders.Stop() // idle weeks are slow to simulate
+				s.Service.Stop()
+				clocktest.Pass(c.after)
+				s.start()
+				s.allow()
+				s.Host.Change(105, func(g *op.Observed) { g.Status = "running" })
+				if _, err := s.call(op.GuestStop); err != nil { // only a new order makes writ forget the old ones
+					t.Fatal(err)
+				}
+				if got, err := s.call(op.GuestDestroy); err != nil || got.Phase != c.want || (got.Exit == orders.OK) != (c.want == orders.Ended) {
+					t.Errorf("got %+v, %v", got, err)
+				}
+			})
+		})
+	}
+}
+
 // A standing order that was there before does not overrule people.
 func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
