@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -126,6 +127,82 @@ func TestApproversAndAuditorsReadAKeep(t *testing.T) {
 		w.Sign(again)
 		clocktest.Pass(time.Minute)
 		wantExceptions(w, period.Overruled, "carol kept.*carol needs it")
+	})
+}
+
+func TestKeepThatIsNoObjectionHidesNoDecline(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		decline(w, carol, askDestroy(w, "alice").Nonce, "legal hold")
+		decline(w, request.Caller{Name: "alice"}, askDestroy(w, "alice").Nonce, "my mistake")
+		wantLastNo(w, carol, askDestroy(w, "alice"), "legal hold")
+		w.Sim.PowerGuest(105, true)
+		clocktest.Pass(5 * time.Minute)
+		w.Sim.PowerGuest(105, false)
+		wantLastNo(w, carol, askDestroy(w, "alice"), "legal hold")
+	})
+}
+
+func TestApproversDoNotReadTheKeepOfAnEarlierContainer(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		spec := sitetest.Destroy105()
+		spec.Intent.Target.Guest = &op.Guest{Type: op.LXC, VMID: 300}
+		for _, mac := range []string{"BC:24:11:00:00:01", "BC:24:11:00:00:02"} {
+			net := map[string]string{"net0": "name=eth0,bridge=vmbr0,hwaddr=" + mac}
+			_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ci", Disks: []string{"local-lvm:1"}, Config: net})
+			sitetest.NoError(t, err)
+			for _, want := range []string{"", "legal hold"} {
+				r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, spec)
+				sitetest.NoError(t, err)
+				clocktest.Pass(time.Second)
+				wantLastNo(w, carol, r, want)
+				decline(w, carol, r.Nonce, "legal hold")
+			}
+			w.Call(w.Host, "DELETE", "/nodes/pve1/lxc/300")
+			clocktest.Pass(5 * time.Minute)
+		}
+	})
+}
+
+func TestApproversAreWarnedOfAnUnreadableDecline(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		first := askDestroy(w, "alice").Nonce
+		decline(w, carol, first, "legal hold")
+		again := string(askDestroy(w, "alice").Nonce)
+		stream := eventstore.StreamID(request.Stream(first))
+		head, err := w.Service.Store.Head(t.Context(), stream)
+		sitetest.NoError(t, err)
+		junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "RequestTeleported", Data: []byte("{}"), Metadata: []byte("{}")}
+		_, err = w.Service.Store.Append(t.Context(), stream, eventstore.At(head.Revision), junk)
+		sitetest.NoError(t, err)
+		run(w, "requests show --json "+again, 0, `"last_no_unknown":true`)
+		run(w, "requests show "+again, 0, "WARNING: people may have declined this before")
+	})
+}
+
+func TestNoToABackupOutlastsItsGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		backup, err := w.Sim.AddBackup(105, "local")
+		sitetest.NoError(t, err)
+		prune := func() request.Request {
+			in := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: "pve1", Volume: backup.VolID}}
+			r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, request.Spec{Intent: in, Reason: "old"})
+			sitetest.NoError(t, err)
+			return r
+		}
+		decline(w, carol, prune().Nonce, "evidence")
+		w.Sign(askDestroy(w, "alice"))
+		clocktest.Pass(time.Minute)
+		w.Sign(prune())
+		clocktest.Pass(time.Minute)
+		wantExceptions(w, period.Overruled, "carol declined.*evidence")
 	})
 }
 

@@ -1,8 +1,10 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -88,9 +90,12 @@ func (n *No) IsAbout(in op.Intent, guest bin.Identity) bool {
 	was, is := n.Intent.Params, in.Params
 	sameTarget := n.Intent.Target.Key() == in.Target.Key() && (in.Target.Owner() != 0 || n.Intent.Target.Equal(in.Target))
 	samePart := was.Snapshot == is.Snapshot && was.Call == is.Call
+	return n.Intent.Class == in.Class && sameTarget && samePart && isSameGuest(n.Guest, guest)
+}
+
+func isSameGuest(was, is bin.Identity) bool {
 	// Tools recreate containers under their old names, and only the MAC addresses may show that. Gone makes those count.
-	sameGuest := bin.Keep{Identity: n.Guest, Gone: guest.Type == op.LXC}.Covers(guest)
-	return n.Intent.Class == in.Class && sameTarget && samePart && sameGuest
+	return bin.Keep{Identity: was, Gone: is.Type == op.LXC}.Covers(is)
 }
 
 // lastNoTimeout limits how long reading the earlier orders can delay an approver.
@@ -108,21 +113,35 @@ func (d *Desk) LastNo(ctx context.Context, by Caller, r Request) (last *No, _ er
 	ctx, cancel := context.WithTimeout(ctx, lastNoTimeout)
 	defer cancel()
 	g, unread := d.keeper.Load(ctx, bin.GuestStream(vmid))
+	k := lastKeep(g.Keeps, guest)
+	objects := k != nil && bin.IsCaller(k.By)
 	for _, n := range nonces {
-		no, err := d.readDecline(ctx, by, n)
-		if err != nil {
-			unread = err
-		} else if no != nil && no.IsAbout(doc.Intent(), guest) && (last == nil || no.At.After(last.At)) {
+		in, err := d.readVoided(ctx, by, n)
+		if in == nil {
+			unread = cmp.Or(err, unread)
+			continue
+		}
+		if no := in.Decline(); no != nil && no.IsAbout(doc.Intent(), guest) && (last == nil || no.At.After(last.At)) {
 			last = no
 		}
+		if void := in.Op.Voided; objects && void.VoidedBy == k.By && void.Reason == k.Reason {
+			objects = !in.IsRequester(k.By)
+		}
 	}
-	if k := bin.Covering(g.Keeps, guest); k != nil {
+	if k != nil {
 		isSame := last != nil && last.By == k.By && last.Reason == k.Reason // a keep begins by declining the guest's order
-		if isNewer := last == nil || !k.At.Before(last.At); isNewer && (by.ReadsAll || isSame) {
+		// A guest is also kept if its request expires, or if the requester takes it back. That must not hide a person's no.
+		if wins := last == nil || (objects && !k.At.Before(last.At)); wins && (by.ReadsAll || isSame) {
 			last = &No{Kept: true, By: bin.CallerOrNone(k.By), At: k.At, Reason: k.Reason}
 		}
 	}
 	return last, errors.Join(unread, unlisted)
+}
+
+// lastKeep returns the newest keep of a guest, or nil.
+func lastKeep(keeps []bin.Keep, guest bin.Identity) *bin.Keep {
+	others := func(k bin.Keep) bool { return !isSameGuest(k.Identity, guest) }
+	return bin.Covering(slices.DeleteFunc(slices.Clone(keeps), others), guest)
 }
 
 // voidedOn lists the void orders for a guest, or the newest withdrawn requests for a volume's owner.
@@ -134,8 +153,8 @@ func (d *Desk) voidedOn(ctx context.Context, t op.Target) ([]op.Nonce, error) {
 	return nonces, err
 }
 
-// readDecline is [Streams.Decline] for an order that the caller may read; nil for any other.
-func (d *Desk) readDecline(ctx context.Context, by Caller, n op.Nonce) (_ *No, err error) {
+// readVoided returns the streams of a void order that the caller may read; nil for any other.
+func (d *Desk) readVoided(ctx context.Context, by Caller, n op.Nonce) (_ *Streams, err error) {
 	var in Streams
 	if in.Op, err = d.loadOp(ctx, n); err != nil || in.Op.Voided == nil {
 		return nil, err
@@ -147,5 +166,5 @@ func (d *Desk) readDecline(ctx context.Context, by Caller, n op.Nonce) (_ *No, e
 	if visible := by.ReadsAll || (in.Request.Made != nil && by.owns(in.Request)); err != nil || !visible {
 		return nil, err
 	}
-	return in.Decline(), nil
+	return &in, nil
 }

@@ -19,7 +19,7 @@ func (p *replay) callOrdered(e client.Ordered) {
 	}
 }
 
-// followNos adds the no in an op's event. It forgets those that an op has carried out anyway, or whose guest is gone.
+// followNos adds the no in an op's event. It forgets those that an op has carried out anyway, or whose target is gone.
 func (p *replay) followNos(o *op.Op) {
 	defer delete(p.calls, o.Nonce)
 	row := p.rows[o.Nonce.Stream()]
@@ -41,7 +41,10 @@ func (p *replay) followNos(o *op.Op) {
 	}
 	in := o.Started.Intent
 	vmid := vmidOf(in.Target)
-	p.nos[vmid] = slices.DeleteFunc(p.nos[vmid], func(no *request.No) bool { return in.Class == op.GuestDestroy || no.IsAbout(in, no.Guest) })
+	p.nos[vmid] = slices.DeleteFunc(p.nos[vmid], func(no *request.No) bool {
+		gone := in.Class == op.GuestDestroy && no.Intent.Class != op.BackupDelete // backups outlast their guest
+		return gone || no.IsAbout(in, no.Guest)
+	})
 	if len(p.nos[vmid]) == 0 {
 		delete(p.nos, vmid)
 	}
