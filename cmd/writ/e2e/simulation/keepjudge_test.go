@@ -61,6 +61,9 @@ func (r *requests) guestEvent(typ string, data []byte) {
 	if o.standing {
 		r.reached(strings.TrimSpace("under a standing order: " + typ + " " + e.Cause))
 	}
+	if typ == "Released" { // a destroy needs a recent comparison with the host, which a dozing process only makes every few hours
+		s.after(0, r.stir)
+	}
 	if (typ == "Released" && s.rng.per1000(400)) || s.rng.per1000(120) {
 		s.after(s.rng.within(2*time.Second), func() { r.interfere(o.vmid) })
 	}
