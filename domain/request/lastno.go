@@ -131,7 +131,9 @@ func (d *Desk) LastNo(ctx context.Context, by Caller, r Request) (last *No, _ er
 	if k != nil {
 		isSame := last != nil && last.By == k.By && last.Reason == k.Reason // a keep begins by declining the guest's order
 		// A guest is also kept if its request expires, or if the requester takes it back. That must not hide a person's no.
-		if wins := last == nil || (objects && !k.At.Before(last.At)); wins && (by.ReadsAll || isSame) {
+		wins := last == nil || (objects && !k.At.Before(last.At))
+		mayRead := by.ReadsAll || isSame
+		if wins && mayRead {
 			last = &No{Kept: true, By: bin.CallerOrNone(k.By), At: k.At, Reason: k.Reason}
 		}
 	}

@@ -28,12 +28,14 @@ import (
 // the requester. SignWrit needs the scope read, and records nothing. Each call returns a new writ, so save it before you submit it.
 func (c *Client) SignWrit(ctx context.Context, r Request, key signedop.Signer) ([]byte, error) {
 	validFor, err := text.ParseDuration(cmp.Or(r.ValidFor, "1h"))
+	setsHandling := r.Key != "" || r.In != "" || r.Strict
+	setsRemoval := r.ShutDown || r.AtOnce || r.SetAside != ""
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("valid_for: %w", err)
 	case r.Intent.Target.Guest == nil || r.Expect == nil:
 		return nil, errors.New("name the guest by its number in Intent, and by its name in Expect")
-	case r.Key != "" || r.In != "" || r.Strict || r.ShutDown || r.AtOnce || r.SetAside != "":
+	case setsHandling || setsRemoval:
 		return nil, errors.New("the fields Key, In, Strict, ShutDown, AtOnce and SetAside only work for requests: use Request and Sign")
 	}
 	plan, err := c.plan(ctx, r.Intent)

@@ -119,6 +119,7 @@ func mayMeanEarlierGuest(facts []audit.GuestFact) bool {
 		found[f.Order] = found[f.Order] || f.Type == request.TypeMade || f.Type == op.TypeLaunching
 	}
 	return slices.ContainsFunc(facts, func(f audit.GuestFact) bool {
-		return (f.Type == op.TypeStarted || f.Type == op.TypeVoided) && f.Identity != nil && !f.Standing && !found[f.Order]
+		namesGuest := (f.Type == op.TypeStarted || f.Type == op.TypeVoided) && f.Identity != nil
+		return namesGuest && !f.Standing && !found[f.Order]
 	})
 }
