@@ -1,4 +1,4 @@
-// Package exampletb stands in for the testing.TB that Example functions lack.
+// Package exampletb provides the testing.TB that Example functions lack.
 package exampletb
 
 import (

@@ -165,7 +165,7 @@ func settledBy(f *GuestFact) string {
 	return ". The outcome rests on the word of " + strings.Join(f.Signers, " and ")
 }
 
-// promptly is how soon after its launch an op's end must be on record to stand for the time of its effect.
+// promptly is the longest gap between an op's launch and its recorded end for which the end counts as the time of its effect.
 const promptly = 10 * time.Second
 
 // span returns when an op has taken effect, such as " between A and B"; empty if that was just before its end. The end only says

@@ -23,7 +23,7 @@ func must[T any](v T, err error) T {
 
 // Request a guest's removal, sign it, and wait for its end.
 func Example() {
-	defer serve()() // stands in for writ serve
+	defer serve()() // in production, use writ serve
 
 	ctx := context.Background()
 	c := client.Client{URL: os.Getenv("WRIT_URL"), Token: os.Getenv("WRIT_TOKEN")}
@@ -35,7 +35,7 @@ func Example() {
 }
 
 func ExampleClient_Submit() {
-	defer serve()() // stands in for writ serve and writ sign
+	defer serve()() // in production, use writ serve and writ sign
 
 	c := client.Client{URL: os.Getenv("WRIT_URL"), Token: os.Getenv("WRIT_TOKEN")}
 	for range 2 {
@@ -47,7 +47,7 @@ func ExampleClient_Submit() {
 }
 
 func ExampleClient_Keep() {
-	defer serve()() // stands in for writ serve
+	defer serve()() // in production, use writ serve
 
 	ctx := context.Background()
 	c := client.Client{URL: os.Getenv("WRIT_URL"), Token: os.Getenv("WRIT_TOKEN")}
@@ -59,7 +59,7 @@ func ExampleClient_Keep() {
 
 // A subscriber saves its state together with the cursor. It can then stop anywhere, even in the middle of an op.
 func ExampleClient_Events_resume() {
-	defer serve("web-1.writ")() // stands in for writ serve and writ submit
+	defer serve("web-1.writ")() // in production, use writ serve and writ submit
 
 	ctx := context.Background()
 	c := client.Client{URL: os.Getenv("WRIT_URL"), Token: os.Getenv("WRIT_TOKEN")}
@@ -100,7 +100,7 @@ func ExampleClient_Events_resume() {
 
 // A projection of one's own reads the events through the running service, which holds the lock on the ledger's folder.
 func ExampleClient_Events_projection() {
-	defer serve("web-1.writ")() // stands in for writ serve and writ submit
+	defer serve("web-1.writ")() // in production, use writ serve and writ submit
 
 	ctx := context.Background()
 	c := client.Client{URL: os.Getenv("WRIT_URL"), Token: os.Getenv("WRIT_TOKEN")}
@@ -119,7 +119,7 @@ func ExampleClient_Events_projection() {
 
 // Package audit checks an export without trusting the service that wrote it.
 func Example_checkExport() {
-	defer serve("web-1.writ")() // stands in for writ serve and writ submit
+	defer serve("web-1.writ")() // in production, use writ serve and writ submit
 
 	file := must(http.Get(os.Getenv("WRIT_URL") + "/v1/audit/export")).Body // or open a file from writ audit export
 	defer file.Close()

@@ -24,7 +24,7 @@ func must[T any](v T, err error) T {
 
 // A writ takes effect once, however often the program runs it.
 func Example() {
-	defer install()() // stands in for writ init and writ sign
+	defer install()() // in production, use writ init and writ sign
 
 	ctx := context.Background()
 	service := must(inprocess.Open(ctx, "writ.yaml", inprocess.Options{}))
@@ -49,7 +49,7 @@ func Example() {
 
 // An executor on go-proxmox takes a snapshot, which needs no writ.
 func ExampleExecutor() {
-	defer install()() // stands in for writ init
+	defer install()() // in production, use writ init
 
 	var clusterCA *x509.CertPool // from /etc/pve/pve-root-ca.pem
 	// Without reused connections and redirects, net/http sends a call once.

@@ -48,7 +48,7 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	const button = `document.querySelector('[aria-label="Remove wiki"]')`
 	const inBin = button + `.closest('tr').innerText.includes('recycle-bin')`
 	alice.open("/")
-	alice.sees("stands in for Proxmox VE", "old-shop")
+	alice.sees("imitates Proxmox VE", "old-shop")
 	get[bool](alice, `(`+button+`.click(), true)`)
 	alice.until("wiki is in the recycle bin", `() => `+inBin)
 
