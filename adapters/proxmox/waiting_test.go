@@ -82,6 +82,18 @@ func TestMissingFiles(t *testing.T) {
 	}
 }
 
+// A kept guest that seems to have lost a disk doesn't get its autostart back.
+func TestGuestThatMigratesDuringTheSearchMissesNoFile(t *testing.T) {
+	for calls := range 4 {
+		r := proxmoxtest.NewClassRig(t, true)
+		r.Guest(pvesim.QEMU)
+		r.Calls.After(calls, func() { r.Add(r.Sim.MoveGuest(107, "pve2")) })
+		if got, _ := r.Host.MissingFiles(t.Context(), proxmoxtest.Target(op.QEMU, 107)); got != nil {
+			t.Errorf("a migration after %d calls: got %q, want nothing", calls, got)
+		}
+	}
+}
+
 // A busyNode remembers 500 tasks.
 type busyNode struct {
 	*proxmoxtest.RawHost
