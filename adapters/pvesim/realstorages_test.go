@@ -99,6 +99,15 @@ func TestThinRollbackRemovesTheDiskFirst(t *testing.T) {
 	check(t, "lock", r.guest(202).Lock, "rollback")
 }
 
+func TestThinRollbackRestoresTheVolumesSize(t *testing.T) {
+	r := storageRig(t, pvesim.LXC, "local-lvm")
+	size := r.sim.Volumes()[0].Size
+	check(t, "resize", r.run("PUT", ct202+"/resize", "disk=rootfs&size=%2B1G"), "OK")
+	check(t, "grown", r.sim.Volumes()[0].Size > size, true)
+	check(t, "rollback", r.run("POST", ct202+"/snapshot/s1/rollback", ""), "OK")
+	check(t, "size", r.sim.Volumes()[0].Size, size)
+}
+
 func TestZFSOnlyRollsBackToNewestSnapshot(t *testing.T) {
 	r := storageRig(t, pvesim.LXC, "local-zfs")
 	check(t, "older", r.run("POST", ct202+"/snapshot/s1/rollback", ""),
