@@ -255,6 +255,20 @@ var mistakes = []mistake{
 		test: "TestGuestsThatCannotGoAreNotPolled",
 	},
 
+	// The simulation's judge excuses a lost autostart and a keep that bars nothing, but only where the manual does.
+	{
+		is:   "keep leaves the autostart off",
+		cost: "a kept guest doesn't start with its node",
+		in:   "bin.barsAutostart", change: replacedCall("ContainsFunc", "!slices.ContainsFunc(l.Missing, isDisk)"),
+		test: "TestSeeds",
+	},
+	{
+		is:   "keep does not bar older orders in random histories",
+		cost: "a file that was signed before people kept the guest takes its data",
+		in:   "job.unmet", change: alwaysFalse("k"),
+		test: "TestSeeds",
+	},
+
 	// A wait holds the whole guest.
 	{
 		is:   "wait does not hold older orders",

@@ -19,8 +19,8 @@ import (
 )
 
 // carry plays one carried history to its end.
-func carry(seed uint64, verbose io.Writer, into []byte) *sim {
-	s := newCarried(seed, verbose, into, 500)
+func carry(seed uint64, verbose io.Writer) *sim {
+	s := newCarried(seed, verbose, 500)
 	s.policies = worldPolicies
 	newWorld(s, s.rng.per1000(250))
 	defer s.world.pve.Close()
@@ -37,9 +37,9 @@ func carry(seed uint64, verbose io.Writer, into []byte) *sim {
 }
 
 // newCarried returns a history for a simulated cluster. In safety of 1000, faults never end.
-func newCarried(seed uint64, verbose io.Writer, into []byte, safety int) *sim {
+func newCarried(seed uint64, verbose io.Writer, safety int) *sim {
 	time.Sleep(26 * 365 * 24 * time.Hour) // the adapter rejects the year 2000
-	s := newSim(seed, verbose, into)
+	s := newSim(seed, verbose)
 	s.bell = make(chan struct{}, 1)
 	s.faulty = []int{0, 6, 20, 45}[s.rng.upTo(4)]
 	s.safety = s.rng.per1000(safety)

@@ -177,7 +177,7 @@ func (s *sim) checkCopy(c *copyOf) {
 		var meta struct {
 			Chain string `json:"chain"`
 		}
-		t.chain = chainOf(e, t.chain)
+		t.chain = chainOf(s.ledger, e, t.chain)
 		if err := json.Unmarshal(e.Metadata, &meta); err != nil || meta.Chain != fmt.Sprintf("%x", t.chain) {
 			s.wrong("stream %s at revision %d: the chain is broken (%v)", e.Stream, e.Revision, err)
 		}
@@ -213,11 +213,11 @@ func (s *sim) checkCopy(c *copyOf) {
 	}
 }
 
-func chainOf(e eventstore.Recorded, before [sha256.Size]byte) [sha256.Size]byte {
+func chainOf(ledger eventstore.LedgerID, e eventstore.Recorded, before [sha256.Size]byte) [sha256.Size]byte {
 	var b []byte
 	field := func(f []byte) { b = append(binary.BigEndian.AppendUint64(b, uint64(len(f))), f...) }
 	b = append(b, "writ-chain-v1"...)
-	field([]byte(ledgerID))
+	field([]byte(ledger))
 	field([]byte(e.Stream))
 	field(binary.BigEndian.AppendUint64(nil, uint64(e.Revision)))
 	field([]byte(e.Type))

@@ -9,7 +9,8 @@
 //     exchanges with it are simulated one by one (host_test.go, executor_test.go, fence_test.go). Only these
 //     histories clone machines, or leave children of killed workers running.
 //   - Carried histories (carried_test.go) have ops of every class. The real adapter sends its HTTP requests
-//     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim).
+//     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim). The executor of a
+//     program that embeds writ sends some of the announced calls.
 //   - Requested histories (requested_test.go) are like these, but people request the destruction of guests, which
 //     wait for days, mostly in the recycle bin. Days pass quickly while nothing happens (desk_test.go). A tool with
 //     a standing order removes guests, too, and people sign files (tools_test.go). Another tool's standing order has
@@ -24,7 +25,10 @@
 // A seed always leads to the same history, which runs in a synctest bubble. Each call of a process to the
 // outside parks its goroutine. When all goroutines are parked, the scheduler (schedule_test.go) picks a call
 // and its fault by the seed, carries it out, and wakes that goroutine. If no call is due, it lets time pass.
-// So only one goroutine runs at a time. Each seed is played twice, and both histories must be equal.
+// So only one goroutine runs at a time. Each seed is played in two processes, after different seeds, and
+// both histories must be equal.
+// Two goroutines that the same event woke can make equal calls in either order, so a seed whose histories differ is played
+// again. With the race detector, histories aren't compared.
 //
 // A process can die or pause at each parked call.
 //
@@ -67,21 +71,45 @@
 // people, none is left to them if its only task succeeded, people can settle the rest, and each target can be
 // used again.
 //
-// # Known limits
+// # What the checks excuse
+//
+// A check only excuses what the manual states. Name that statement here, or beside the excuse. If a seed shows a fault of the
+// product, keep the fault as a named test: one more read gives the seed another history.
+//
+// docs/limitations.md, "Lost replies and old copies":
 //
 //   - If the ledger and its high-water mark are rolled back together, only the host's tokens prevent a second
-//     effect. The record of a clone, or of an old copy that people accepted, may be wrong.
+//     effect. The record of a clone, or of an old copy that people accepted, may be wrong, and may lack waits and keeps.
 //   - With one shared token, only the guest's protection stops a late request, and tasks of two ops on one
 //     guest look alike. People then wait longer before they lift protection, no old ledger is restored, and
 //     no request is delivered twice. A late request can still hit the next guest with its VMID.
+//
+// docs/limitations.md, "Changes just before an operation":
+//
+//   - writ misses a change after its last look.
 //   - A worker of the host doesn't check identities. If a request was accepted for the right guest and is
 //     delayed until others have replaced that guest, it hits the new one. Such cases are counted. The same
 //     applies to volumes and snapshots.
+//
+// docs/limitations.md, "The recycle bin, and other guests that wait":
+//
+//   - A keep or a wait can only stop a file by the clock. A file that was signed within clockError before it may still run.
+//   - writ can miss a change that is taken back, such as a new name.
+//
+// docs/robustness.md, "Assumptions":
+//
 //   - The host never delays an accepted request for longer than a fence stands (heldNoLonger), and people
 //     only lift protection when no accepted request is delayed.
 //   - If a request is delivered twice, the first one may fail early and end the attempt, and the second one
-//     may still act. Such cases are counted. A restore that is delivered twice restores twice.
-//   - A keep or a wait can only stop a file by the clock. A file that was signed within clockError before it may still run.
-//   - Two goroutines that the same event woke can make equal calls in either order. A seed whose two
-//     histories differ is therefore played again. With the race detector, histories aren't compared.
+//     may still act. Such cases are counted. A restore that is delivered twice restores twice, and a kept guest may be marked again.
+//
+// docs/requests.md, "States" and "Keep a guest":
+//
+//   - A locked guest isn't destroyed, and keeps its marks.
+//   - A guest that was started or changed stays, and so does one whose request has expired or whose destroy has failed.
+//   - A snapshot from the recycle bin brings the marks back.
+//
+// docs/incidents.md, "The fence":
+//
+//   - writ may leave a fence's protection to people.
 package simulation

@@ -192,7 +192,7 @@ func (s *sim) use(next *copyOf) {
 
 // forget makes the marks as old as the copy.
 func (c *copyOf) forget() {
-	mark := leader.Mark{Ledger: ledgerID}
+	mark := leader.Mark{Ledger: c.sim.ledger}
 	for e, err := range c.memory.ReadAll(context.Background(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err == nil {
 			mark.Position, mark.Event = e.Position, e.ID

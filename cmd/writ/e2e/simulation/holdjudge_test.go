@@ -52,7 +52,7 @@ func TestCheckOfHoldsFindsBrokenPromises(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSim(1, nil, nil)
+				s := newSim(1, nil)
 				s.requests, s.calm = newRequests(s, minUndo), true
 				r := s.requests
 				defer newWorld(s, false).pve.Close()

@@ -86,7 +86,7 @@ func TestAccountsFindBrokenPromises(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSim(1, nil, nil)
+				s := newSim(1, nil)
 				w := newWorld(s, false)
 				defer w.pve.Close()
 				g, _ := w.pve.Guest(100)
@@ -131,7 +131,7 @@ func TestSuccessNeedsEffect(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(newSim(1, nil, nil), false)
+				w := newWorld(newSim(1, nil), false)
 				defer w.pve.Close()
 				w.power(100, true)
 				g, _ := w.pve.Guest(100)

@@ -351,7 +351,7 @@ type witness struct {
 func (c *copyOf) witnessOf(name string) *witness {
 	if c.marks[name] == nil {
 		// The first process of an installation makes the mark.
-		c.marks[name] = &witness{sim: c.sim, kept: true, mark: leader.Mark{Ledger: ledgerID}}
+		c.marks[name] = &witness{sim: c.sim, kept: true, mark: leader.Mark{Ledger: c.sim.ledger}}
 	}
 	return c.marks[name]
 }

@@ -447,7 +447,7 @@ func (r *requests) compare(listed []request.Recycled) {
 func (s *sim) leftProtected(vmid int) bool {
 	return slices.ContainsFunc(s.copies, func(c *copyOf) bool {
 		return slices.ContainsFunc(c.nonces, func(n op.Nonce) bool {
-			o := must(journal.LoadOp(context.Background(), c.memory, ledgerID, n))
+			o := must(journal.LoadOp(context.Background(), c.memory, s.ledger, n))
 			settled := o.Fenced != nil && o.Failed != nil && o.Failed.Resolution != nil
 			return (settled || (o.Released != nil && !o.Released.Lifted)) && vmidOf(o.Started.Intent) == vmid
 		})
@@ -459,7 +459,7 @@ func (s *sim) leftProtected(vmid int) bool {
 func (s *sim) settledMarking(stay op.Nonce) bool {
 	return slices.ContainsFunc(s.copies, func(c *copyOf) bool {
 		return slices.ContainsFunc(c.nonces, func(n op.Nonce) bool {
-			o := must(journal.LoadOp(context.Background(), c.memory, ledgerID, n))
+			o := must(journal.LoadOp(context.Background(), c.memory, s.ledger, n))
 			if o.Failed == nil || o.Failed.Resolution == nil {
 				return false
 			}

@@ -80,7 +80,7 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSim(1, nil, nil)
+				s := newSim(1, nil)
 				s.requests = newRequests(s, minUndo)
 				r := s.requests
 				defer newWorld(s, false).pve.Close()
@@ -143,7 +143,7 @@ func TestEveryGuestInTheRecycleBinMustBeListed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSim(1, nil, nil)
+				s := newSim(1, nil)
 				s.requests = newRequests(s, minUndo)
 				w := newWorld(s, false)
 				defer w.pve.Close()

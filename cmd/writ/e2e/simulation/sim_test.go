@@ -13,10 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-const (
-	ledgerID = eventstore.LedgerID("3f9c2ab41d6e4a70")
-	agent    = "lab"
-)
+const agent = "lab"
 
 // A sim is one history.
 type sim struct {
@@ -31,6 +28,7 @@ type sim struct {
 	copies    []*copyOf
 	host      *fakeHost
 	vmids     []int
+	ledger    eventstore.LedgerID
 	audience  string // the ledger's part of it
 	accepted  map[string]eventstore.Position
 	policies  []gate.PolicyDocument
@@ -69,8 +67,8 @@ const (
 )
 
 // play plays one history to its end.
-func play(seed uint64, verbose io.Writer, into []byte) *sim {
-	s := newSim(seed, verbose, into)
+func play(seed uint64, verbose io.Writer) *sim {
+	s := newSim(seed, verbose)
 	r := &s.rng
 	s.faulty = []int{0, 20, 60, 130}[r.upTo(4)]
 	s.views = r.per1000(120)
@@ -101,15 +99,18 @@ func play(seed uint64, verbose io.Writer, into []byte) *sim {
 	return s
 }
 
-func newSim(seed uint64, verbose io.Writer, into []byte) *sim {
+func newSim(seed uint64, verbose io.Writer) *sim {
+	// writ remembers long streams by their ledger's id, for as long as its process lives, and then reads them with other calls.
+	// So each seed has its own id, and no process plays a seed twice.
+	ledger := fmt.Sprintf("3f%014x", seed)
 	s := &sim{
 		accepted: make(map[string]eventstore.Position), orders: make(map[op.Nonce]*order), settled: make(map[string]bool),
 		settledOn: make(map[int]bool), saidNone: make(map[string]int), drawn: make(map[string]int),
 		announcements: make(map[string]*announcement), credentials: make(map[string]leader.Announcement),
-		audience: string(ledgerID), verbose: verbose,
+		ledger: eventstore.LedgerID(ledger), audience: ledger, verbose: verbose,
 		policies: policies, lease: time.Minute,
 	}
-	s.scheduler = scheduler{seed: seed, rng: diceFor(seed, "world", 0), asked: make(map[string]uint64), log: into[:0]}
+	s.scheduler = scheduler{seed: seed, rng: diceFor(seed, "world", 0), asked: make(map[string]uint64)}
 	s.start = s.now()
 	s.figures = newFigures()
 	return s

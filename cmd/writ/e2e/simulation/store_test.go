@@ -33,7 +33,7 @@ type copyOf struct {
 }
 
 func newCopy(s *sim, number int) *copyOf {
-	memory := storetest.NewMemory(ledgerID)
+	memory := storetest.NewMemory(s.ledger)
 	memory.SetClock(clocktest.Ticking(s.now))
 	return &copyOf{
 		sim: s, number: number, memory: memory, steps: make(map[eventstore.Position]int),

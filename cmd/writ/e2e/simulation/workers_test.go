@@ -1,7 +1,6 @@
 package simulation_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 
@@ -37,7 +37,6 @@ func share(t *testing.T) {
 	if *keep != "" {
 		sum.load(t, *keep)
 	}
-	dir := t.TempDir()
 	var chunks []histories
 	for _, all := range []histories{
 		{requestedKind, sum.First, *requested}, {playedKind, sum.First, *seeds}, {carriedKind, sum.First, *carried},
@@ -59,7 +58,7 @@ func share(t *testing.T) {
 				if i >= len(chunks) {
 					return
 				}
-				f := inProcess(t, dir, chunks[i])
+				f := playAll(t, chunks[i])
 				mu.Lock()
 				results[i] = f
 				// In order, so that an interrupted run leaves no gap.
@@ -96,42 +95,24 @@ func chunksOf(all histories) []histories {
 	return chunks
 }
 
-// inProcess plays histories in another process. It returns nil if that failed.
-func inProcess(t *testing.T, dir string, part histories) *figures {
+// inProcess plays seeds in another process. It returns nil if that failed.
+func inProcess(t *testing.T, k kind, seeds ...uint64) (all []outcome) {
 	t.Helper()
-	file := filepath.Join(dir, fmt.Sprint(part.kind, part.first))
+	file := filepath.Join(t.TempDir(), "outcomes")
+	defer os.Remove(file) // a long run would fill the disk
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=10m",
-		fmt.Sprintf("-tail=%d", *shown), fmt.Sprintf("-chunk=%s,%d,%d,%s", part.kind, part.first, part.count, file))
+		fmt.Sprintf("-words=%t", *words), fmt.Sprintf("-chunk=%s,%s,%s", k, strings.Trim(fmt.Sprint(seeds), "[]"), file))
 	cmd.Env = tellable(os.Environ())
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	err := cmd.Run()
+	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Errorf("%s seeds %d to %d: %v\n%s", part.kind, part.first, part.first+uint64(part.count)-1, err, out.Bytes())
-	}
-	f := newFigures()
-	data, readErr := os.ReadFile(file)
-	if readErr == nil {
-		readErr = json.Unmarshal(data, &f)
-	}
-	if readErr != nil {
-		if err == nil {
-			t.Errorf("%s seeds %d to %d: %v", part.kind, part.first, part.first+uint64(part.count)-1, readErr)
-		}
+		t.Errorf("%s seeds %d: %v\n%s", k, seeds, err, out)
 		return nil
 	}
-	return &f
-}
-
-func (f *figures) save(t *testing.T, file string) {
-	t.Helper()
-	data, err := json.Marshal(f, json.Deterministic(true))
-	if err == nil {
-		err = os.WriteFile(file, data, 0o600)
+	if *words {
+		_, _ = os.Stderr.Write(out)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	noError(json.Unmarshal(must(os.ReadFile(file)), &all))
+	return all
 }
 
 func (g *gathered) text() []byte {
