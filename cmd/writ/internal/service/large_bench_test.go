@@ -123,6 +123,7 @@ func (r *largeRun) benchFirstStart(b *testing.B, work string) {
 	}
 	p.awaitBuilt(b)
 	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(p.readyCost.Seconds(), "cpu-s-ready")
 	b.ReportMetric(p.startCost.Seconds(), "cpu-s")
 	b.ReportMetric(p.startPeak, "MiB")
 	if builds > 0 {

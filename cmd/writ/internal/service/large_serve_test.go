@@ -27,7 +27,8 @@ type servingProcess struct {
 
 	built chan struct{} // closed when it is ready and has built all views, or has ended
 	// These are set before that.
-	startCost time.Duration // processor time
+	readyCost time.Duration // processor time until ops and keeps work
+	startCost time.Duration // processor time until all views are built
 	startPeak float64       // MiB
 	startErr  error
 }
@@ -88,7 +89,7 @@ func (s *binSite) launch(b *testing.B, program string) *servingProcess {
 	p.built = make(chan struct{})
 	go func() {
 		defer close(p.built)
-		for began := time.Now(); !p.isBuilt(b.Context()); {
+		for began := time.Now(); !p.isBuilt(b); {
 			select {
 			case <-ended:
 				p.startErr = fmt.Errorf("the service ended:\n%s", log)
@@ -101,11 +102,14 @@ func (s *binSite) launch(b *testing.B, program string) *servingProcess {
 	return p
 }
 
-func (p *servingProcess) isBuilt(ctx context.Context) bool {
-	if _, err := p.try(ctx, "/readyz", ""); err != nil {
+func (p *servingProcess) isBuilt(b *testing.B) bool {
+	if _, err := p.try(b.Context(), "/readyz", ""); err != nil {
 		return false
 	}
-	status, err := p.try(ctx, "/v1/status", "")
+	if p.readyCost == 0 {
+		p.readyCost = p.processor(b)
+	}
+	status, err := p.try(b.Context(), "/v1/status", "")
 	return err == nil && !strings.Contains(status, `"kind":"building"`)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"log/slog"
@@ -336,4 +337,26 @@ func TestKeepDuringBuildWorksOrNamesTheView(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSlowViewOfLongLedgerDelaysNoKeep(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		w.Remove(105)
+		// Views that share a replay can only be a few pages apart, and these events fill many more.
+		for i := range 100 {
+			filler := make([]eventstore.Proposed, 60)
+			for j := range filler {
+				filler[j] = eventstore.Proposed{ID: [16]byte{1, byte(i), byte(j)}, Type: "Filled", Data: []byte("{}"), Metadata: []byte("{}")}
+			}
+			_, err := w.Service.Store.Append(t.Context(), eventstore.StreamID(fmt.Sprint("filler-", i)), eventstore.NoStream(), filler...)
+			sitetest.NoError(t, err)
+		}
+		restartWithout(w, "seal", nil)
+		code, out := writtest.Run(t, func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") },
+			"keep", "--url", w.Service.URL, "105")
+		if len(sitetest.LoadWait(t, w.Service.Store, 105).Keeps) == 0 || strings.Contains(out, request.NotSafe) {
+			t.Errorf("the guest isn't kept: got %d and\n%s", code, out)
+		}
+	})
 }
