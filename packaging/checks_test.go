@@ -14,7 +14,7 @@ import (
 // ciRun runs .ci/run with a fake go, which prints its arguments, and fails if they contain one of the words in failing.
 func ciRun(t *testing.T, failing []string, args ...string) (output string, exitCode int) {
 	t.Helper()
-	slowtest.Program(t, "bash")
+	slowtest.Need(t, "Bash 4 or newer", exec.CommandContext(t.Context(), "bash", "-c", "declare -A map").Run() == nil)
 	dir := t.TempDir()
 	fake := "#!/bin/sh\necho \"go $*\"\n"
 	for _, word := range failing {

@@ -20,7 +20,7 @@ type workflow struct {
 		Schedule []struct{ Cron string }
 	}
 	Jobs map[string]struct {
-		Container   string
+		Container   struct{ Image, Options string }
 		Strategy    struct{ Matrix struct{ Steps []string } }
 		Permissions map[string]string
 		Steps       []struct{ Name, Uses, Run string }
@@ -60,7 +60,8 @@ func TestPushedTagPublishesPackages(t *testing.T) {
 	}
 	all := strings.Join(runs, "\n")
 	for _, want := range []string{
-		".ci/run\n", ".ci/run vulnerabilities", ".ci/run systems package upgrade", ".ci/package --all dist", "gh release create",
+		".ci/run\n", ".ci/run vulnerabilities", ".ci/run systems package upgrade simulation", ".ci/package --all dist",
+		"gh release create",
 	} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no step runs %q", want)
@@ -70,8 +71,12 @@ func TestPushedTagPublishesPackages(t *testing.T) {
 
 func TestWorkflowsUseTheGoOfTheDockerfile(t *testing.T) {
 	for name, job := range map[string]string{"check": "check", "nightly": "long", "release": "build"} {
-		if image := readWorkflow(t, name).Jobs[job].Container; image != "${{ needs.go.outputs.image }}" {
-			t.Errorf("the workflow %s runs in %s", name, image)
+		container := readWorkflow(t, name).Jobs[job].Container
+		if container.Image != "${{ needs.go.outputs.image }}" {
+			t.Errorf("the workflow %s runs in %s", name, container.Image)
+		}
+		if container.Options != "--init" {
+			t.Errorf("the workflow %s has no init process, so tests would wait for zombies", name)
 		}
 	}
 	slowtest.Program(t, "bash")
@@ -108,6 +113,7 @@ func TestPagesNameCurrentVersionAndNoDownload(t *testing.T) {
 
 // The workflow checks out the commit that was tagged, and refuses tags that don't name theirs.
 func TestReleaseTagNamesItsCommit(t *testing.T) {
+	slowtest.OnlyInCI(t) // it releases the current commit, which a checkout of a release can't do
 	dir := clone(t, "release")
 	git := func(args ...string) string {
 		t.Helper()

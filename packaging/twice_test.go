@@ -60,11 +60,13 @@ func TestReleaseIsReproducible(t *testing.T) {
 	}
 }
 
-// clone clones the current commit, with the installed tools.
+// clone clones the current commit, with the installed tools and without tags.
 func clone(t *testing.T, name string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), name)
-	sh(t, slowtest.Program(t, "git"), "clone", "-q", repository(t), dir)
+	_, err := os.Stat("../.git")
+	slowtest.Need(t, "a git clone of the source", err == nil)
+	sh(t, slowtest.Program(t, "git"), "clone", "-q", "--no-tags", repository(t), dir)
 	if tools := filepath.Join(repository(t), ".ci", "tools", "nfpm"); exec.Command(tools, "--version").Run() == nil {
 		sh(t, "install", "-D", tools, filepath.Join(dir, ".ci", "tools", "nfpm"))
 	}

@@ -22,7 +22,9 @@ jobs:
         steps: [modules lint scripts, api demo, quick-tests slow-tests, race]
     runs-on: ubuntu-24.04
     needs: go
-    container: ${{ needs.go.outputs.image }}
+    container:
+      image: ${{ needs.go.outputs.image }}
+      options: --init # reaps the orphans that tests wait for
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -16,10 +16,12 @@ jobs:
       fail-fast: false
       matrix:
         steps: [outage idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
-          vulnerabilities, systems, package, upgrade]
+          vulnerabilities, systems, package, upgrade, archive]
     runs-on: ubuntu-24.04
     needs: go
-    container: ${{ needs.go.outputs.image }}
+    container:
+      image: ${{ needs.go.outputs.image }}
+      options: --init # reaps the orphans that tests wait for
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

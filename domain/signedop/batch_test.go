@@ -198,6 +198,7 @@ func TestSSHKeygenAndSha256sumCheckBatches(t *testing.T) {
 		"-f", "allowed", "-I", "bob", "-n", signedop.BatchSSHNamespace, "-s", "batch.sig"); err == nil {
 		t.Errorf("another list was accepted: %s", out)
 	}
+	slowtest.Program(t, "sha256sum")
 	for i, listed := range []bool{true, true, false} {
 		sum := exec.CommandContext(t.Context(), "sh", "-c", fmt.Sprintf(`grep -q "$(sha256sum < %d.json | cut -c 1-64)" batch.json`, i))
 		sum.Dir = dir

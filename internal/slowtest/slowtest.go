@@ -51,17 +51,22 @@ func OnlyInLongRun(tb testing.TB) {
 	}
 }
 
-// Program returns the path of a program that a test needs. If the program is missing, the test is skipped at the
-// quick level, and fails at the others.
+// Need ends a test if the machine lacks what it needs. The test is skipped at the quick level, and fails at the others.
+func Need(tb testing.TB, what string, has bool) {
+	tb.Helper()
+	switch {
+	case has:
+	case Wanted():
+		tb.Fatalf("this test needs %s", what)
+	default:
+		tb.Skipf("this test needs %s", what)
+	}
+}
+
+// Program returns the path of a program that a test needs, as in [Need].
 func Program(tb testing.TB, name string) string {
 	tb.Helper()
 	path, err := exec.LookPath(name)
-	if err == nil {
-		return path
-	}
-	if Wanted() {
-		tb.Fatalf("install %s: %v", name, err)
-	}
-	tb.Skipf("install %s to run this test", name)
-	return ""
+	Need(tb, "the program "+name, err == nil)
+	return path
 }

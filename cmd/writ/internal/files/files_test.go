@@ -3,14 +3,15 @@ package files
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // As root, it once replaced /dev/null.
 func TestReplaceRejectsDevices(t *testing.T) {
-	if _, err := os.Stat("/dev/zero"); err != nil {
-		t.Skip("this system has no devices in /dev")
-	}
+	slowtest.Need(t, "Linux, for /proc", runtime.GOOS == "linux")
 	dir := t.TempDir()
 	for _, to := range []string{"/dev/zero", "/proc/self/status"} {
 		link := filepath.Join(dir, filepath.Base(to))

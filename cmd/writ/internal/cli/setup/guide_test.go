@@ -184,6 +184,9 @@ func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
 
 // The script answers as cmd/tailscale/cli does: both files on standard output, and no certificate for another name.
 func TestSetupWithTailscale(t *testing.T) {
+	probe, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.7:0")
+	slowtest.Need(t, "the loopback address 127.0.0.7, as on Linux", err == nil)
+	_ = probe.Close()
 	s, dir, until := newSite(t), t.TempDir(), inDays(90)
 	newCertificate(t, filepath.Join(dir, "ts"), until, "pve1.tail1234.ts.net")
 	script := "#!/bin/sh\ncd " + files.ShellQuote(dir) + `
