@@ -43,8 +43,10 @@ const (
 	allGuests  = 300
 	overdue    = 9
 	stranded   = 30
-	// maxIdle is the most requests a minute that an idle service may send to the host.
-	maxIdle = 40
+	// maxIdle is the most requests a minute that an idle service may send to the host. An empty recycle bin costs 26, and
+	// watching a full one adds 8. The overdue guests add 10: twice a minute, the keeper reads the nodes, the storages and the locks,
+	// and asks the two storages that may hold them. So their destroys go on within a minute after an obstacle is gone.
+	maxIdle = 48
 )
 
 // A binSite is a service with two nodes, whose guests can all be put into the recycle bin. It counts the host's requests.
