@@ -102,7 +102,7 @@ func newDemoCmd(c *console.Console) *cobra.Command {
 		Use:   "demo",
 		Short: "See in ten seconds what writ does, on a simulated cluster",
 		Long: `Starts a simulated Proxmox VE cluster and the complete service in this process, connects them over
-HTTP on loopback, and plays eight scenes. Each one ends with claims that are checked against the
+HTTP on loopback, and plays ten scenes. Each one ends with claims that are checked against the
 simulated host's own account and the ledger, not against what the service says. The exit code is 0
 if all claims hold.
 

@@ -19,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// runDemo runs the program's demo and checks that it leaves nothing behind.
 // A demoRun is writ demo with its own folder for temporary files.
 type demoRun struct {
 	*exec.Cmd
@@ -141,8 +140,8 @@ func TestDemoKeep(t *testing.T) {
 			t.Error("the summary says that a claim failed")
 		}
 	}
-	if kinds["scene"] != 8 || kinds["event"] != 8 || kinds["claim"] < 25 || kinds["summary"] != 1 {
-		t.Errorf("%v objects, want all scenes, the four events of each op that is followed, at least 25 claims, and a summary", kinds)
+	if kinds["scene"] != 10 || kinds["event"] != 8 || kinds["claim"] < 57 || kinds["summary"] != 1 {
+		t.Errorf("%v objects, want all scenes, the four events of each op that is followed, all claims, and a summary", kinds)
 	}
 	resp, err := http.Get(said.URL + "/healthz") //nolint:noctx // the server ends with the test
 	must(t, err)
@@ -173,5 +172,7 @@ func wantOneRequestWithUndo(t *testing.T, c client.Client, tokenFile string) {
 		t.Errorf("want only old-shop in the recycle bin:\n%s", bin)
 	}
 	mustRun(t, append([]string{"keep", "old-shop"}, at...)...)
+	mustRun(t, append([]string{"audit", "verify"}, at...)...)
+	mustRun(t, append([]string{"audit", "why", "old-shop"}, at...)...)
 	mustRun(t, append([]string{"request", "scratch", "--reason", "a trial"}, at...)...)
 }

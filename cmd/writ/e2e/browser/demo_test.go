@@ -11,16 +11,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // A keptDemo is what writ demo --keep says at its end.
 type keptDemo struct {
-	Type, Page, Gateway, Config string
-	Links                       map[string]string
+	Type, URL, Page, Gateway, Config string
+	TokenFile                        string `json:"token_file"`
+	Links                            map[string]string
 }
 
 // startDemo builds the program, because one scene kills a process of it.
@@ -51,6 +55,7 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	alice.sees("imitates Proxmox VE", "old-shop")
 	get[bool](alice, `(`+button+`.click(), true)`)
 	alice.until("wiki is in the recycle bin", `() => `+inBin)
+	alice.sees("writ passkey confirm", kept.Page+"/#/request/")
 
 	bob.open(strings.TrimPrefix(kept.Links["bob"], kept.Page))
 	bob.clicks("Sign in")
@@ -65,6 +70,28 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	bob.sees("clicked Remove")
 	bob.clicks("Approve")
 	bob.sees("you have approved")
+
+	click := func(label string) {
+		get[bool](alice, `(document.querySelector('[aria-label="`+label+`"]').click(), true)`)
+	}
+	click("Protection of wiki")
+	alice.sees("wiki is back")
+	click("Remove wiki")
+	alice.until("wiki is in the recycle bin again", `() => `+inBin)
+	click("Start old-shop")
+	alice.until("old-shop is kept", `() => !document.querySelector('[aria-label="Protection of old-shop"]')`)
+
+	click("Remove sandbox")
+	alice.sees("waiting for approval")
+	const reason = "ask <legal@example.org> first"
+	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
+	code, said := writtest.Run(t, commands, "decline", "sandbox", "--reason", reason, "--url", kept.URL, "--token-file", kept.TokenFile)
+	if code != console.ExitOK {
+		t.Fatal(said)
+	}
+	click("Remove sandbox")
+	alice.until("the refusal has the whole reason", `() => document.querySelector('[role=alert]').innerText.includes("`+reason+`")`)
+
 	bob.clicks("Recycle bin")
 	bob.sees("can still be kept")
 	get[bool](bob, `(document.querySelector('[aria-label^="Keep it"][aria-label*="wiki"]').click(), true)`)

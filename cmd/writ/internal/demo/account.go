@@ -93,11 +93,14 @@ func (w *world) effectsText() string { return w.effectsSince(0) }
 func (w *world) effectsSince(n int) string {
 	verbs := map[cluster.EffectKind]string{
 		cluster.GuestDestroyed: "destroyed", cluster.GuestSetAside: "set aside", cluster.GuestKept: "put back",
+		cluster.GuestRestored: "restored",
 	}
 	var words []string
 	for _, e := range w.effects()[n:] {
 		if verb, ok := verbs[e.Kind]; ok {
 			words = append(words, fmt.Sprintf("VM %d %q %s", e.VMID, e.Name, verb))
+		} else if e.Kind == cluster.PoolDestroyed {
+			words = append(words, "the pool destroyed")
 		}
 	}
 	return cmp.Or(strings.Join(words, ", "), "nothing")

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -72,15 +73,20 @@ func (w *world) order(ctx context.Context, vmid int, reason string) (signedop.Do
 	if err != nil || !ok {
 		return signedop.Document{}, fmt.Errorf("order for VM %d: found %t: %w", vmid, ok, err)
 	}
-	seen, err := w.host.ReadGuest(ctx, target)
+	return w.document(ctx, op.Intent{Class: op.GuestDestroy, Target: target}, reason)
+}
+
+// document reads the target of an intent, and fills in its document.
+func (w *world) document(ctx context.Context, in op.Intent, reason string) (signedop.Document, error) {
+	seen, err := request.ReadTarget(ctx, w.host, in)
 	if err != nil {
 		return signedop.Document{}, err
 	}
 	now := w.show.now().UTC().Truncate(time.Second)
 	return signedop.Document{
-		Version: signedop.Version, Nonce: writfile.NewNonce(), Audience: w.site.Audience(), Class: op.GuestDestroy,
-		Target:      target,
-		Expect:      signedop.ExpectSeen(op.Intent{Class: op.GuestDestroy, Target: target}, seen, false),
+		Version: signedop.Version, Nonce: writfile.NewNonce(), Audience: w.site.Audience(),
+		Class: in.Class, Target: in.Target, Params: in.Params,
+		Expect:      signedop.ExpectSeen(in, seen, false),
 		Role:        "operator",
 		RequestedBy: "alice",
 		NotBefore:   now, ExpiresAt: now.Add(time.Hour), Reason: reason,

@@ -71,7 +71,7 @@ func sceneCrash() scene {
 			return []claim{
 				claimEqual("when the service was killed, the op's last event was OpLaunching", fmt.Sprint(atKill),
 					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching})),
-				claimEqual("the host was asked to destroy VM 104 once", w.deleteRequests(104), 1),
+				claimEqual("the host was asked to destroy VM 104 once", w.deleteRequests(104), 1).main(),
 				claimEqual("that machine was destroyed exactly once", w.destroyed(build), 1),
 				claimEqual("after the restart, the service found the host's task and followed it", adopted, true),
 				claimEqual("the op succeeded, and its hash chain is intact", o.State.String(), op.StateSucceeded.String()),
@@ -100,6 +100,7 @@ func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, wri
 	}
 	defer service.kill()
 	w.base = service.url
+	w.subscriber.connect(ctx, w.base, w.token)
 	calling, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	ended := make(chan error, 1)
@@ -114,6 +115,7 @@ func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, wri
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	w.subscriber.await(ctx, delivery{doc.Nonce.Stream(), 1, op.TypeLaunching}) // so the kill cuts it off within an op
 	service.kill()
 	_ = <-ended // the caller gets no response
 	w.show.say("the service is killed, and the caller gets no answer")

@@ -30,6 +30,14 @@ type claim struct {
 	Text  string `json:"claim"`
 	Holds bool   `json:"holds"`
 	Found string `json:"found,omitempty"` // if it doesn't hold
+
+	isMain bool
+}
+
+// main marks a claim that people read even if it holds.
+func (c claim) main() claim {
+	c.isMain = true
+	return c
 }
 
 // claimEqual claims that two values are equal.

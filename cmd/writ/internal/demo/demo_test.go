@@ -7,15 +7,19 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // leavesNothing checks that the demos of this test and its subtests remove their temporary files.
@@ -38,7 +42,7 @@ func leavesNothing(t *testing.T) {
 func TestDemoClaimsCanFail(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	leavesNothing(t)
-	last := len(allScenes()) - 1
+	const account = 7
 	cases := []struct {
 		name     string
 		scene    int // from 0; only this one is played
@@ -55,7 +59,7 @@ func TestDemoClaimsCanFail(t *testing.T) {
 		{"late delete passes the gateway", 5, deleteBehind("/nodes/pve1/qemu/107"), "the host was asked to destroy VM 107 once"},
 		{"kept guest destroyed", 0, destroyBehind(201), "VM 201 still exists, with all its disks"},
 		{"undone removal reaches the host", 0, deleteBehind("/nodes/pve1/qemu/201"), "the host was never asked to destroy VM 201"},
-		{"effect without an op", last, destroyBehind(104), "every change on the host came from a recorded op"},
+		{"effect without an op", account, destroyBehind(104), "every change on the host came from a recorded op"},
 	}
 	for _, tt := range cases {
 		t.Run(tt.name, func(t *testing.T) {
@@ -69,7 +73,7 @@ func TestDemoClaimsCanFail(t *testing.T) {
 				return tt.sabotage(ctx, w)
 			}
 			scenes := []scene{s}
-			if tt.scene == last { // needs scene 3
+			if tt.scene == account { // needs scene 3
 				scenes = []scene{allScenes()[2], s}
 			}
 			var out, errs bytes.Buffer
@@ -144,5 +148,32 @@ func TestDemoFailsIfSceneCantBePlayed(t *testing.T) {
 				t.Error("the demo ended well, want an error")
 			}
 		})
+	}
+}
+
+func TestReadersClaimsCanFail(t *testing.T) {
+	started, succeeded := delivery{"op-a", 0, op.TypeStarted}, delivery{"op-a", 1, op.TypeSucceeded}
+	for name, c := range map[string]struct {
+		change func(*reading)
+		failed int
+	}{
+		"nothing is wrong":    {func(*reading) {}, 0},
+		"a lost event":        {func(r *reading) { r.received = r.received[1:] }, 1},
+		"a repeated event":    {func(r *reading) { r.received = append(r.received, succeeded) }, 1},
+		"swapped events":      {func(r *reading) { slices.Reverse(r.received) }, 1},
+		"an unlisted success": {func(r *reading) { r.applied.Nonces = nil }, 1},
+		"an op in flight":     {func(r *reading) { r.recovery.Ops = make([]ops.RecoveryItem, 1) }, 1},
+		"a refused query":     {func(r *reading) { r.recovery = ops.Recovery{} }, 1},
+		"an unsound record":   {func(r *reading) { r.report.Sound = false }, 1},
+	} {
+		r := reading{
+			received: []delivery{started, succeeded}, exported: []delivery{started, succeeded},
+			applied:  ops.AppliedList{Nonces: []ops.SpentNonce{{Nonce: "a", State: "succeeded"}}},
+			recovery: ops.Recovery{CaughtUp: true}, report: &audit.Report{Sound: true},
+		}
+		c.change(&r)
+		if got := count(r.claims(), func(c claim) bool { return !c.Holds }); got != c.failed {
+			t.Errorf("%s: %d claims fail, want %d", name, got, c.failed)
+		}
 	}
 }

@@ -107,7 +107,7 @@ func sceneReused() scene {
 			return []claim{
 				claimEqual("without writ, 11 machines that belonged to other people were destroyed", atHost.lost, lateDeletes),
 				claimEqual("at the gateway the controller's own machine was destroyed exactly once", w.destroyed(atGateway.own), 1),
-				w.claimAlive("THE NEXT MACHINE SURVIVED, and nothing ever touched it", atGateway.next),
+				w.claimAlive("THE NEXT MACHINE SURVIVED, and nothing ever touched it", atGateway.next).main(),
 				claimEqual("the host was asked to destroy VM 107 once", w.deleteRequests(vmid), 1),
 				claimEqual("the 11 refused deletes are on record, with user, address and reason", len(refused), lateDeletes),
 				claimEqual("the ledger holds one op under the standing order", fmt.Sprint(ordered),
@@ -303,7 +303,7 @@ func sceneAccount() scene {
 			return []claim{
 				claimEqual("the destroyed machines match the ledger's successful destroys, one to one",
 					strings.Join(destroyed, ", "), strings.Join(succeeded, ", ")),
-				claimEqual("every change on the host came from a recorded op", strangers, 0),
+				claimEqual("every change on the host came from a recorded op", strangers, 0).main(),
 				claimEqual("every op has ended", unended, 0),
 				claimEqual("after the restart, the writ returned already-applied", again.word(), "already-applied"),
 				w.claimUntouched(),

@@ -3,8 +3,6 @@ package demo
 import (
 	"context"
 	"fmt"
-	"net"
-	"net/url"
 	"os"
 	"time"
 
@@ -49,12 +47,7 @@ func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 	if _, err := w.awaitBin(ctx, p.waits.Nonce); err != nil {
 		return p, err
 	}
-	u, err := url.Parse(w.base)
-	if err != nil {
-		return p, err
-	}
-	// Browsers support passkeys on localhost, but not on IP addresses.
-	p.page = "http://" + net.JoinHostPort("localhost", u.Port())
+	p.page = w.page
 	path := w.path("writ.yaml")
 	text, err := os.ReadFile(path) //nolint:gosec // the demo has written it
 	if err != nil {

@@ -107,7 +107,7 @@ func sceneRefused() scene {
 			return []claim{
 				claimEqual("each writ was refused for the expected reason", strings.Join(reasons, ", "), strings.Join(wanted, ", ")),
 				claimEqual("the refusals are on record, with these reasons", strings.Join(recorded, ", "), strings.Join(wanted, ", ")),
-				claimEqual("none of them became an op", begun, 0),
+				claimEqual("none of them became an op", begun, 0).main(),
 				w.claimUntouched(),
 				w.claimAlive("VM 104 is unchanged", build),
 				w.claimAlive("VM 108 is unchanged", sandbox),

@@ -20,7 +20,7 @@ import (
 func allScenes() []scene {
 	return []scene{
 		sceneUndone(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(),
-		sceneReused(), sceneCrash(), sceneAccount(),
+		sceneReused(), sceneCrash(), sceneAccount(), sceneOtherClasses(), sceneReaders(),
 	}
 }
 
@@ -66,7 +66,8 @@ func sceneUnsigned() scene {
 				claimEqual("it was refused as unsigned", decisionText(got), "refused: unsigned"),
 				w.claimUntouched(),
 				w.claimAlive("VM 105 is unchanged", web),
-				claimEqual("the refusal is on record, and no op was started", fmt.Sprintf("%v, %d ops", reasons, len(ops)), "[unsigned], 0 ops"),
+				claimEqual("the refusal is on record, and no op was started",
+					fmt.Sprintf("%v, %d ops", reasons, len(ops)), "[unsigned], 0 ops").main(),
 			}, nil
 		},
 	}
@@ -127,8 +128,8 @@ func sceneSigned() scene {
 			return []claim{
 				claimEqual("it succeeded", got.word(), "succeeded"),
 				claimEqual("the call was recorded in the ledger before it reached the host", fmt.Sprint(door),
-					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching})),
-				claimEqual("the host was asked to destroy VM 105 once", w.deleteRequests(105), 1),
+					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching})).main(),
+				claimEqual("the host was asked to destroy VM 105 once", w.deleteRequests(105), 1).main(),
 				claimEqual("that machine was destroyed exactly once", w.destroyed(web), 1),
 				claimEqual("the ledger records the success, and its hash chain is intact", o.State.String(), op.StateSucceeded.String()),
 				claimEqual("the ledger holds the writ, and its signatures are valid", signers, "bob and carol"),
@@ -221,7 +222,7 @@ func sceneRedelivered() scene {
 			return []claim{
 				claimEqual("every submission reported success", done, deliveries),
 				claimEqual("the later submission returned already-applied", later.word(), "already-applied"),
-				claimEqual("the host was asked to destroy VM 106 once", w.deleteRequests(106), 1),
+				claimEqual("the host was asked to destroy VM 106 once", w.deleteRequests(106), 1).main(),
 				claimEqual("that machine was destroyed exactly once", w.destroyed(cache), 1),
 				claimEqual("the ledger holds one attempt, with one start and one end", fmt.Sprint(events),
 					fmt.Sprint([]string{op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded})),

@@ -127,11 +127,12 @@ var uuidNote = regexp.MustCompile(` \(UUID [0-9a-f-]+\)`)
 
 func (s *show) claim(c claim) {
 	s.object("claim", map[string]any{"claim": c.Text, "holds": c.Holds, "found": c.Found})
-	if c.Holds {
+	switch {
+	case !c.Holds:
+		s.printf("   %s\n", s.paint(paintBad, "✗ NOT TRUE: "+c.Text+" (found: "+c.Found+")"))
+	case c.isMain:
 		s.printf("   %s %s\n", s.paint(paintGood, "✓"), c.Text)
-		return
 	}
-	s.printf("   %s\n", s.paint(paintBad, "✗ NOT TRUE: "+c.Text+" (found: "+c.Found+")"))
 }
 
 func (s *show) summary(w *world, checked, failed int) {
@@ -152,7 +153,7 @@ func (s *show) summary(w *world, checked, failed int) {
 		return
 	}
 	s.printf("\n%s\n", s.paint(paintGood, fmt.Sprintf("All %d claims held, "+
-		"checked against the host's own record and the ledger.", checked)))
+		"checked against the host's own record and the ledger. --json lists them.", checked)))
 	if w.Keep {
 		return
 	}
@@ -198,8 +199,8 @@ func (s *show) keeping(w *world, p playground) {
 	s.printf("  writ inspect first.writ --policy policy.yaml\n")
 	s.printf("  writ submit first.writ --wait 30s\n")
 	s.printf("  writ submit first.writ      # again: nothing happens\n\n")
-	s.printf("%s  %s\n\n", s.paint(paintTitle, "Click Remove yourself:"), w.service.GatewayURL)
 	s.webPage(p)
+	s.printf("\n%s  %s\n", s.paint(paintTitle, "Start here, and click Remove yourself:"), w.service.GatewayURL)
 }
 
 // keepingInContainer is what matters outside of the demo's container.
@@ -213,13 +214,15 @@ func (s *show) keepingInContainer(w *world, p playground) {
 
 func (s *show) waiting() {
 	s.printf("alice's script has removed VM 210 \"old-shop\". It waits in the recycle bin for bob and carol.\n")
-	s.printf("Approve the removal in another terminal, and then undo it:\n\n")
+	s.printf("Approve the removal in another terminal, undo it, and audit the record:\n\n")
 }
 
 func (s *show) approving(p playground) {
 	s.printf("  writ approve %s --key bob.key\n", p.waits.Nonce[:8])
 	s.printf("  writ approve %s --key carol.key\n", p.waits.Nonce[:8])
-	s.printf("  writ keep old-shop\n\n")
+	s.printf("  writ keep old-shop\n")
+	s.printf("  writ audit verify\n")
+	s.printf("  writ audit why old-shop\n\n")
 }
 
 func (s *show) webPage(p playground) {

@@ -114,12 +114,12 @@ func (r *removal) claims(ctx context.Context, w *world) ([]claim, error) {
 	wait := byTwo.RunsAt.Sub(byTwo.RecycledAt).Round(time.Hour)
 	return []claim{
 		claimEqual("in the recycle bin, the machine was protected", r.inBin.Protection, true),
-		claimEqual("alice can't approve her own click", r.selfApproval.Reason, "self-approval"),
+		claimEqual("alice can't approve her own click", r.selfApproval.Reason, "self-approval").main(),
 		claimEqual("one approval was not enough", byOne.WillRun, false),
 		claimEqual("with two approvals, the destroy was due in 14 days", fmt.Sprint(byTwo.WillRun, wait), fmt.Sprint(true, 14*24*time.Hour)),
-		claimEqual("after the keep, the approved destroy can never run", o.State.String(), op.StateVoided.String()),
+		claimEqual("after the keep, the approved destroy can never run", o.State.String(), op.StateVoided.String()).main(),
 		claimEqual("the host was never asked to destroy VM 201", w.deleteRequests(photosVMID), 0),
-		w.claimAlive("VM 201 still exists, with all its disks", r.before),
+		w.claimAlive("VM 201 still exists, with all its disks", r.before).main(),
 		claimEqual("its notes, autostart and protection are as before", settingsOf(after), settingsOf(r.before)),
 	}, nil
 }

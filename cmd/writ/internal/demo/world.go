@@ -45,12 +45,14 @@ type world struct {
 	site     gate.Site
 	instance string
 	base     string // URL of the service
+	page     string // the same for browsers, which support passkeys on localhost, but not on IP addresses
 	token    string
 	// scriptToken belongs to a script of alice's, which can only make requests.
 	scriptToken string
 	client      *http.Client
 	people      []person
 	show        *show
+	subscriber  subscriber
 	closers     []func() error   // in the order in which things were started
 	service     *service.Service // nil while it is stopped
 
@@ -228,6 +230,13 @@ func (w *world) writeConfig() error {
       - classes: [guest-destroy]
         on: {vmids: [200-299]}
         undo: 14d
+      - classes: [restore-overwrite]
+        on: {vmids: [100-199]}
+      - classes: [storage-wipe]
+        on: {storages: [tank]}
+without_approval:
+  - classes: [guest-stop]
+    on: {vmids: [100-299]}
 `)
 	w.token, w.scriptToken = string(writfile.NewNonce()), string(writfile.NewNonce())
 	var config strings.Builder
@@ -239,7 +248,7 @@ policy: {path: policy.yaml}
 listen: %s
 tokens_file: tokens.yaml
 tokens:
-  - {name: client, sha256: %s, scopes: [submit, read, void, request]}
+  - {name: client, sha256: %s, scopes: [submit, read, void, request, backup]}
   - {name: cleanup, sha256: %s, scopes: [request], owner: alice}
 host:
   proxmox:
@@ -275,21 +284,32 @@ func (w *world) startService(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s, err := service.Start(ctx, service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Version: w.Version})
+	// The port must be known first, so that task logs can link to the page.
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", c.Listen)
 	if err != nil {
+		return fmt.Errorf("%w. Choose another address with --listen", err)
+	}
+	host, port, _ := net.SplitHostPort(listener.Addr().String()) // a TCP address has both
+	w.page = "http://" + net.JoinHostPort("localhost", port)
+	c.Serve.URL = w.page
+	s, err := service.Start(ctx, service.Options{Config: c, Listener: listener, Log: slog.New(slog.DiscardHandler), Version: w.Version})
+	if err != nil {
+		_ = listener.Close() // the service may have closed it
 		return err
 	}
 	w.service = s
 	w.base = s.URL
 	w.ledger = s.Store
-	if host, port, err := net.SplitHostPort(strings.TrimPrefix(s.URL, "http://")); err == nil && net.ParseIP(host).IsUnspecified() {
+	if net.ParseIP(host).IsUnspecified() {
 		w.base = "http://" + net.JoinHostPort("127.0.0.1", port)
 	}
+	w.subscriber.connect(ctx, w.base, w.token)
 	return nil
 }
 
 // stopService stops the service, if it is running.
 func (w *world) stopService(ctx context.Context) error {
+	w.subscriber.disconnect()
 	if w.service == nil {
 		return nil
 	}

@@ -1,11 +1,12 @@
-// Lists and removes the demo's guests with the same calls as Proxmox VE's page.
+// Lists, removes and keeps the demo's guests with the same calls as Proxmox VE's page.
 
 /** @typedef {{vmid: number, name?: string, node: string, type: string, tags?: string}} Guest */
 
 const [rows, problem, log] = document.querySelectorAll('tbody, [role=alert], [role=log]');
 let csrf = '';
 let listed = ''; // unchanged rows aren't drawn again, so that their buttons keep the focus
-let task = ''; // the path of the last removal's task
+let task = ''; // the path of the last click's task
+let step = 'first'; // the id of the advice that is shown
 
 /**
  * @param {string} method
@@ -18,26 +19,57 @@ async function call(method, path, body) {
   const reply = await fetch(`/api2/extjs${path}`, { method, headers, body });
   if (!reply.ok) throw new Error(`${reply.status} ${reply.statusText}`);
   const answer = await reply.json();
-  if (!answer.success) throw new Error(new DOMParser().parseFromString(answer.message, 'text/html').body.textContent ?? '');
+  if (!answer.success) throw new Error(answer.message);
   return answer.data;
 }
 
-/** @param {Guest} guest */
-async function remove({ node, type, vmid }) {
+/**
+ * Sends a click's call, and shows its task or its refusal.
+ * @param {Guest} guest
+ * @param {string} method
+ * @param {string} path below the guest's own
+ */
+function act({ node, type, vmid }, method, path) {
   task = problem.textContent = log.textContent = '';
-  const upid = await call('DELETE', `/nodes/${node}/${type}/${vmid}?purge=0&destroy-unreferenced-disks=0`);
-  task = `/nodes/${node}/tasks/${encodeURIComponent(upid)}`;
+  call(method, `/nodes/${node}/${type}/${vmid}${path}`).then(
+    upid => { task = upid ? `/nodes/${node}/tasks/${encodeURIComponent(upid)}` : ''; },
+    error => { problem.textContent = error.message; });
 }
+
+/** @param {Guest} guest */
+const isInBin = guest => guest.tags?.includes('recycle-bin');
+
+const actions = [
+  ['Start', 'POST', '/status/start'],
+  ['Stop', 'POST', '/status/stop'],
+  ['Remove', 'DELETE', '?purge=0&destroy-unreferenced-disks=0'],
+];
 
 /** @param {Guest} guest */
 function rowOf(guest) {
   const row = document.createElement('tr');
   for (const text of [guest.vmid, guest.name, guest.tags]) row.insertCell().append(String(text ?? ''));
-  const button = row.insertCell().appendChild(document.createElement('button'));
-  button.textContent = 'Remove';
-  button.ariaLabel = `Remove ${guest.name ?? guest.vmid}`;
-  button.onclick = () => remove(guest).catch(error => { problem.textContent = error.message; });
+  const options = row.insertCell();
+  if (isInBin(guest)) {
+    const box = Object.assign(document.createElement('input'), { type: 'checkbox', checked: true, ariaLabel: `Protection of ${guest.name}` });
+    box.onchange = () => act(guest, 'PUT', `/config?protection=${Number(box.checked)}`);
+    options.appendChild(document.createElement('label')).append(box, ' Protection');
+  }
+  const buttons = row.insertCell();
+  for (const [label, method, path] of actions) {
+    const button = buttons.appendChild(document.createElement('button'));
+    button.textContent = label;
+    button.ariaLabel = `${label} ${guest.name ?? guest.vmid}`;
+    button.onclick = () => act(guest, method, path);
+  }
   return row;
+}
+
+/** @param {Guest[]} guests */
+function showNextStep(guests) {
+  if (guests.some(guest => guest.name === 'wiki' && isInBin(guest))) step = 'waiting';
+  else if (step === 'waiting') step = 'kept';
+  for (const advice of document.querySelectorAll('#first, #waiting, #kept')) advice.toggleAttribute('hidden', advice.id !== step);
 }
 
 async function refresh() {
@@ -46,6 +78,7 @@ async function refresh() {
   const now = JSON.stringify(guests.sort((a, b) => a.vmid - b.vmid), ['vmid', 'name', 'tags']);
   if (now !== listed) rows.replaceChildren(...guests.map(rowOf));
   listed = now;
+  showNextStep(guests);
   /** @type {{t: string}[]} */
   const lines = task ? await call('GET', `${task}/log`) : [];
   const text = lines.map(line => line.t).join('\n');
