@@ -29,7 +29,8 @@ type signFlags struct {
 	unfreeze              uint64
 
 	expect writfile.ExpectFlags
-	host   pvehost.Flags
+	host   pvehost.Flags // from which the target is read
+	site   pvehost.Flags // the same, or else the default configuration
 }
 
 // A signResult is the output for a writ.
@@ -102,12 +103,12 @@ func newSignCmd(a *app) *cobra.Command {
 			}
 			err := check(cmd)
 			if err == nil && f.audience == "" {
-				f.audience, err = apiclient.AudienceOf(cmd.Context(), a.Console, f.host.Config)
+				f.audience, err = apiclient.AudienceOf(cmd.Context(), a.Console, f.site.Config)
 			}
 			if err != nil {
 				return err
 			}
-			return f.host.Explain(sign(cmd.Context(), f))
+			return f.site.Explain(sign(cmd.Context(), f))
 		},
 	}
 	f.register(cmd)
@@ -134,16 +135,19 @@ func (f *signFlags) register(cmd *cobra.Command) {
 	f.expect.Register(cmd)
 }
 
-// takeDefault uses the installed configuration unless the command line names a host, or says what to expect.
+// takeDefault finds the installed configuration unless the command line names a host. What signers have described themselves
+// isn't read from its host, because another guest may have that VMID by now.
 func (f *signFlags) takeDefault(cmd *cobra.Command) {
+	f.site = f.host
+	f.site.TakeDefault()
 	if !f.isOther() && len(console.Given(cmd, writfile.ExpectFlagNames()...)) == 0 {
-		f.host.TakeDefault()
+		f.host = f.site
 	}
 }
 
 // checkAudience requires --audience without a configuration.
 func (f *signFlags) checkAudience(cmd *cobra.Command) error {
-	if f.audience == "" && (f.host.Config == "" || cmd.Flags().Changed("audience")) { // an unset shell variable
+	if f.audience == "" && (f.site.Config == "" || cmd.Flags().Changed("audience")) { // an unset shell variable
 		return console.Usagef("--audience is required: agent/ledger, as writ serve prints it when it starts")
 	}
 	return nil
@@ -230,7 +234,7 @@ func (a *app) signFile(ctx context.Context, f signFlags, raw []byte) (*writfile.
 	if err != nil {
 		return nil, err
 	}
-	signed.Warnings = writfile.Warnings(policyOfHost(f.host), a.Now(), signed.Of)
+	signed.Warnings = writfile.Warnings(policyOfHost(f.site), a.Now(), signed.Of)
 	return signed, nil
 }
 

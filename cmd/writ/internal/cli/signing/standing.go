@@ -160,10 +160,10 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 		s.Limits = append(s.Limits, signedop.Limit{Ops: l.Ops, Per: inOneUnit(l.Per)})
 	}
 	var err error
-	if s.Guests, err = a.identities(ctx, f.host, t.Guests); err != nil {
+	if s.Guests, err = a.identities(ctx, f, t.Guests); err != nil {
 		return err
 	}
-	if s.Kept, err = a.identities(ctx, f.host, t.Kept); err != nil {
+	if s.Kept, err = a.identities(ctx, f, t.Kept); err != nil {
 		return err
 	}
 	if s.Kept != nil {
@@ -178,10 +178,9 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	return nil
 }
 
-// identities returns the identities of listed guests: from the host if its flags are given, otherwise as they are written.
-func (a *app) identities(
-	ctx context.Context, host pvehost.Flags, guests []standingGuest,
-) (all []signedop.GuestIdentity, err error) {
+// identities returns the identities of listed guests. They are read from the host if the command line names one. The default
+// configuration only serves for guests that the terms don't identify.
+func (a *app) identities(ctx context.Context, f signFlags, guests []standingGuest) (all []signedop.GuestIdentity, err error) {
 	for _, g := range guests {
 		id := signedop.GuestIdentity{
 			Type:       g.Type,
@@ -192,8 +191,9 @@ func (a *app) identities(
 			MACs:       g.MACs,
 		}
 		id.UID, id.RTime = g.UID, g.RTime
-		if host.Given() {
-			if id, err = a.identityOnHost(ctx, host, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {
+		isIdentified := cmp.Or(g.SMBIOSUUID, g.VMGenID, g.Name, g.UID) != "" || len(g.MACs) > 0
+		if f.host.Given() || (f.site.Given() && !isIdentified) {
+			if id, err = a.identityOnHost(ctx, f.site, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {
 				return nil, err
 			}
 		}
