@@ -113,3 +113,14 @@ func TestStandbyHonoursLeaderThatIgnoresRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestCleanStopOfLeaderLogsNoWarning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := pair(t)
+		a.forgetLog()
+		a.stop()
+		if log := a.log.String(); strings.Contains(log, `"level":"WARN"`) {
+			t.Errorf("got %s", log)
+		}
+	})
+}

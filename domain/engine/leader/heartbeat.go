@@ -53,7 +53,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			requested, err = e.requestHeartbeats(now)
 		}
 		switch {
-		case errors.Is(err, errOldLedger):
+		case errors.Is(err, errOldLedger), e.stopping.Err() != nil:
 			return 0, false
 		case err != nil:
 			e.cfg.Log.Warn("it isn't known whether another instance leads; this one stands by", "err", err)
