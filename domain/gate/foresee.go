@@ -40,7 +40,7 @@ func Foresee(day time.Time, p *Policy, u *signedop.Unverified, record StandingRe
 	if granted, why := r.grantsSigned(doc.Intent(), facts); granted == "" {
 		return p.refuse(OutOfScope, why)
 	}
-	if reason, why := r.checkUndo(day, doc, facts, nil); reason == OutOfScope {
+	if reason, why := p.checkUndo(day, doc, facts, nil); reason == OutOfScope {
 		return p.refuse(reason, why)
 	}
 	return Decision{}

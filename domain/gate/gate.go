@@ -182,7 +182,7 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	if why := site.signedTouchesSelf(doc.Intent(), facts); why.Exists() {
 		return p.refuse(Self, why.String())
 	}
-	if r, why := p.roles[doc.Role].checkUndo(now, doc, facts, a.setAside); r != "" {
+	if r, why := p.checkUndo(now, doc, facts, a.setAside); r != "" {
 		return p.refuse(r, why)
 	}
 	// Verified must contain only the keys that counted. The results are cached, so this

@@ -3,6 +3,7 @@ package gate
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -50,10 +51,11 @@ func (p *Policy) Undo(doc signedop.Document, facts op.Facts) time.Duration {
 
 // checkUndo returns a reason if a guest must not be destroyed yet. It is for documents that people sign: see checkStay for
 // those under a standing order.
-func (r *role) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (Reason, string) {
+func (p *Policy) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (Reason, string) {
 	if doc.Class != op.GuestDestroy {
 		return "", ""
 	}
+	r := p.roles[doc.Role]
 	// Without an undo in the policy any more, a guest still waits until the day that people signed.
 	undo, _ := r.undo(doc.Class, doc.Target, facts, doc.SetAside != "" && !doc.AtOnce)
 	switch {
@@ -62,8 +64,8 @@ func (r *role) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, r
 	case doc.SetAside == "":
 		return OutOfScope, fmt.Sprintf(
 			"set_aside: role %s may only destroy this guest after %s in the recycle bin (undo): "+
-				"request it (writ request), which puts it there",
-			r.name, text.DurationInWords(undo))
+				"request it (writ request), which puts it there, or %s",
+			r.name, text.DurationInWords(undo), p.howToSkipBin(doc, facts))
 	case doc.AtOnce && undo > 0:
 		return OutOfScope, fmt.Sprintf("at_once: role %s may only destroy this guest after %s in the recycle bin (undo)",
 			r.name, text.DurationInWords(undo))
@@ -80,4 +82,19 @@ func (r *role) checkUndo(now time.Time, doc signedop.Document, facts op.Facts, r
 		return NotYetValid, "backup: " + why.String()
 	}
 	return "", ""
+}
+
+// howToSkipBin says how people can destroy the guest of a document at once.
+func (p *Policy) howToSkipBin(doc signedop.Document, facts op.Facts) string {
+	var flags []string
+	for name, r := range p.roles {
+		if undo, granted := r.undo(doc.Class, doc.Target, facts, false); granted && undo == 0 {
+			flags = append(flags, "--role "+name)
+		}
+	}
+	if len(flags) == 0 {
+		return "add a role without undo to the policy"
+	}
+	slices.Sort(flags)
+	return "sign it with " + strings.Join(flags, " or ") + ", which destroys it at once"
 }

@@ -1,6 +1,7 @@
 package gate_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -142,5 +143,24 @@ func TestPolicyRefusalOfSetAsideIsNoWithdrawal(t *testing.T) {
 				t.Errorf("got %s (%s), want %s", d.Reason, d.Detail, c.want)
 			}
 		})
+	}
+}
+
+func TestRefusalForTheRecycleBinNamesTheWaysOut(t *testing.T) {
+	r := withUndo()
+	r.order.SetAside = ""
+	maps.DeleteFunc(r.policy.Roles, func(name string, _ gate.Role) bool { return name != "operator" })
+	if d := r.decide(); !strings.Contains(d.Detail, "writ request") || strings.Contains(d.Detail, "--role") {
+		t.Errorf("without a role that destroys at once: got %q", d.Detail)
+	}
+	owner := r.policy.Roles["operator"]
+	owner.Allow = []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{"105"}}}}
+	r.policy.Roles["owner"] = owner
+	if d := r.decide(); !strings.Contains(d.Detail, "writ request") || !strings.Contains(d.Detail, "--role owner") {
+		t.Errorf("with such a role: got %q", d.Detail)
+	}
+	r.order.Role = "owner"
+	if d := r.decide(); !d.Allowed() {
+		t.Errorf("in that role: got %s (%s)", d.Reason, d.Detail)
 	}
 }
