@@ -16,6 +16,10 @@ import (
 )
 
 func opStarted(e *op.Started) string {
+	return fmt.Sprintf("%s on %s: %s", e.Class, e.Target, claimOf(e))
+}
+
+func claimOf(e *op.Started) string {
 	switch {
 	case e.Keyless:
 		return fmt.Sprintf("attempt %d claimed; benign, so no signature is needed; allowed to %s under policy %d",

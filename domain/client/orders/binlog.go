@@ -60,10 +60,11 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 		}
 	}
 	slices.SortStableFunc(lines, func(a, b logLine) int { return a.at.Compare(b.at) })
+	keep := fmt.Sprintf("writ keep %d", r.Plan.Target.Owner())
 	// Some tools show no line but the first.
 	log := []string{
-		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s",
-			text.Minute(day), d.cfg.Link(r.Nonce)),
+		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. To keep it, run %s. To approve the removal: %s",
+			text.Minute(day), keep, d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
 	if r.StandingOrder != "" {
@@ -73,8 +74,8 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 		}
 		log = []string{
 			fmt.Sprintf("the guest is in the recycle bin, and %s, %s. You can keep it until then: %s",
-				fate, r.UnderStandingOrder(), d.pageOr(r.Nonce, fmt.Sprintf("writ keep %d", r.Plan.Target.Owner()))),
-			"this needs no approval; " + HowToKeep,
+				fate, r.UnderStandingOrder(), d.pageOr(r.Nonce, keep)),
+			"this needs no approval; " + HowToKeep + ", or run " + keep,
 		}
 	} else if !r.KeptAt.IsZero() {
 		log = append(log, "no standing order covers this removal, because the guest was kept on "+text.Minute(r.KeptAt))

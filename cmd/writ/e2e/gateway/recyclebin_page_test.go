@@ -194,7 +194,7 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 		upid := alice.remove(105)
 		first, r := alice.log(upid), w.Requests()[0]
 		if len(first) != 3 || !strings.Contains(first[0], "can be destroyed from "+r.Wait.Day.UTC().Format("2006-01-02 15:04 UTC")+" on") ||
-			first[2] != "TASK OK" {
+			!strings.Contains(first[0], "writ keep 105") || first[2] != "TASK OK" {
 			t.Fatalf("the log is %q", first)
 		}
 		w.Sign(r)

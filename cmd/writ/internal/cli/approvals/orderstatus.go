@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -30,7 +31,8 @@ func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
 	case len(args) > 1, len(args) == 0 && wait != "":
 		return console.Usagef("give the id of one order, as lists show it")
 	case len(args) == 1 && !apiclient.IsID(args[0]):
-		return console.Usagef("%q is not an id. To find the orders of a guest: writ requests --all --guest NAME", args[0])
+		return console.Usagef("%q is not an id. To find the orders of a guest, including signed files: writ changes --guest %s",
+			args[0], files.ShellQuote(args[0]))
 	}
 	return nil
 }

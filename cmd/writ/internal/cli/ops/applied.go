@@ -76,7 +76,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "ID\tSTATE\tSINCE\tATTEMPTS")
+	fmt.Fprintln(t, "ID\tSTATE\tSINCE\tATTEMPTS\tCLASS\tTARGET")
 	for _, n := range list.Nonces {
 		state := n.State
 		if n.Corrupt != "" {
@@ -84,7 +84,11 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		} else if n.Status != nil {
 			state = n.Status.Word()
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\n", op.Nonce(n.Nonce).Short(), state, console.ExactTime(n.Since), n.Attempt)
+		class, target := "-", "-" // of a writ that was voided before the service saw it
+		if s := n.Status; s != nil && s.Class != "" {
+			class, target = string(s.Class), apiclient.TargetText(ops.TargetOf(s.Target), s.Name)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\n", op.Nonce(n.Nonce).Short(), state, console.ExactTime(n.Since), n.Attempt, class, target)
 	}
 	_ = t.Flush()
 	console.PrintMore(w, list.Next)
