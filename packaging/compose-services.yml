@@ -321,6 +321,18 @@ services:
 
   # --- profile sim: a simulated host, the embedded ledger ---------------------------------
 
+  # To try your own site/policy.yaml, set COMPOSE_PROFILES=sim in .env, and run:
+  #
+  #   docker compose run --rm init-sim keygen --out alice.key --person alice --no-passphrase
+  #   docker compose run --rm init-sim init --person alice --key alice.key.pub
+  #   docker compose create
+  #   docker compose cp writ-sim:/var/lib/writ/policy.yaml site
+  #   chmod -R a+rX site
+  #   docker compose up -d --wait
+  #   docker compose exec writ-sim writ token create alice --web
+  #
+  # To return to the default stack, run docker compose down, delete site/policy.yaml, and set COMPOSE_PROFILES=database again.
+
   # The simulator's own interface has no authentication, so it only listens on loopback, and writ-sim
   # shares its network. It isn't restarted, because its guests are gone when it ends.
   pvesim:

@@ -290,7 +290,8 @@ func TestWithComposeServices(t *testing.T) {
 
 	t.Run("profile sim", func(t *testing.T) {
 		s := s.within(t)
-		for _, m := range regexp.MustCompile(`run --rm init-sim (.*)`).FindAllStringSubmatch(containersPage(t), -1) {
+		steps := read(t, filepath.Join(repository, "packaging", "compose-services.yml"))
+		for _, m := range regexp.MustCompile(`run --rm init-sim (.*)`).FindAllStringSubmatch(steps, -1) {
 			s.run("init-sim", strings.Fields(m[1]))
 		}
 		s.copy(s.path("volumes/writ-sim/policy.yaml"), "site/policy.yaml")

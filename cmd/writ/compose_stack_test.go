@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -256,15 +257,23 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	}
 	expect(s.run("writ", []string{"token", "ls"}), "This cluster is simulated.")
 	expect(read(t, s.path("volumes/simulator/writ.yaml")), "agent: simulator")
+	_, stopWrit := s.start("writ")
+	writ := func(command string) string { return s.run("writ", strings.Fields(command)) } // as .ci/try-compose does
+	writ("request --qemu 101 --reason test --as alice")
+	advice, err := s.command("writ", strings.Fields("bin destroy 101 --as alice")).Output()
+	must(t, err)
+	ids := regexp.MustCompile(`writ approve ([0-9a-f]+)`).FindAllStringSubmatch(string(advice), -1)
+	if len(ids) != 1 {
+		t.Fatalf("want one command that approves the destroy:\n%s", advice)
+	}
+	expect(writ("approve "+ids[0][1]+" --key alice.key --yes"), "succeeded")
+	stopWrit()
 	const binOn, binOff = "\n        undo: 14d", "\n#        undo: 14d"
 	policy := s.path("volumes/simulator/policy.yaml")
 	expect(read(t, policy), binOn)
 	must(t, os.WriteFile(policy, []byte(strings.Replace(read(t, policy), binOn, binOff, 1)), 0o600))
 	serve()
-	expect(read(t, policy), binOff)                             // the user's edit stays
-	must(t, os.Remove(s.path("volumes/simulator/tokens.yaml"))) // as after a kill right after init
-	serve()
-	expect(read(t, policy), binOn)
+	expect(read(t, policy), binOff)                                         // the user's edit stays
 	diagnosis, _ := s.command("writ", []string{"doctor", "--all"}).Output() // fails, because the simulator has stopped
 	expect(string(diagnosis), " can be used\n")                             // doctor can't know whether a service uses the database
 	host, interrupt := startPvesim(t)

@@ -1,7 +1,6 @@
 package composestack
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +45,6 @@ func (s *stack) serveSimulator(ctx context.Context, args []string) (err error) {
 	if err := s.createLedger(ctx, dir); err != nil {
 		return err
 	}
-	if err := enableRecycleBin(); err != nil {
-		return err
-	}
 	db := s.database()
 	password, err := files.ReadSecret(db.PasswordFile)
 	if err != nil {
@@ -78,18 +74,6 @@ func (s *stack) createLedger(ctx context.Context, dir string) error {
 	}
 	db := s.database()
 	return s.run(ctx, io.Discard, "init", "--agent=simulator", "--pvesim="+dir, "--person=alice", "--key=alice.key.pub",
+		"--recycle-bin=14d", // which adds a role that empties it
 		"--eventstoredb="+db.Connection, "--eventstoredb-username="+db.Username, "--eventstoredb-password-file="+db.PasswordFile)
-}
-
-// enableRecycleBin edits the policy before the first sign-in link is made. From then on, the policy belongs to the user.
-func enableRecycleBin() error {
-	if !files.Missing(os.Getenv("WRIT_TOKENS_FILE")) {
-		return nil
-	}
-	policy, err := os.ReadFile("policy.yaml")
-	if err != nil {
-		return err
-	}
-	// The template has the recycle bin as a comment.
-	return files.Replace("policy.yaml", bytes.Replace(policy, []byte("\n#        undo: 14d"), []byte("\n        undo: 14d"), 1))
 }
