@@ -266,7 +266,8 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	if len(ids) != 1 {
 		t.Fatalf("want one command that approves the destroy:\n%s", advice)
 	}
-	expect(writ("approve "+ids[0][1]+" --key alice.key --yes"), "succeeded")
+	writ("approve " + ids[0][1] + " --key alice.key --yes")
+	expect(writ("status "+ids[0][1]+" --wait end"), "succeeded")
 	stopWrit()
 	const binOn, binOff = "\n        undo: 14d", "\n#        undo: 14d"
 	policy := s.path("volumes/simulator/policy.yaml")
