@@ -65,7 +65,7 @@ func permissions(c *accessCall) {
 		return
 	}
 	paths := map[string]bool{}
-	for _, p := range []string{"/", "/access", "/access/groups", "/nodes", "/pool", "/sdn", "/storage", "/vms", "/mapping"} {
+	for _, p := range []string{"/", "/access", "/access/groups", "/nodes", "/pool", "/sdn", "/storage", "/vms"} {
 		paths[p] = true
 	}
 	for p := range a.ACL {

@@ -65,7 +65,7 @@ func NewClassRig(t *testing.T, own bool, change ...func(*pvesim.Options)) *Class
 	} else {
 		all := append([]string{"VM.Config.Options", "Sys.Modify"}, sight...)
 		r.Sim.AddRole("Guests", append(all, class.Privileges()...)...)
-		r.Sim.AddRole("Cluster", "Sys.Audit", "Sys.Modify", "Sys.Syslog", "Pool.Audit",
+		r.Sim.AddRole("Cluster", "Sys.Audit", "Sys.Modify", "Sys.Syslog", "Pool.Audit", "SDN.Use", "Mapping.Use",
 			"Datastore.Audit", "Datastore.AllocateSpace", "Datastore.Allocate")
 		r.Host = NewHost(t, r.Conf)
 	}

@@ -132,11 +132,11 @@ func (r *restore) readCT(t *cluster.Task) string {
 		privileged = r.given["unprivileged"] != "1"
 	}
 	if privileged && (!r.overwrites || g.Conf.Values["unprivileged"] == "1") {
-		if text := rights.All("/", "Sys.Modify"); text != "" {
+		if text := forbidden(rights, "/", "Sys.Modify"); text != "" {
 			return text
 		}
 	}
-	if failure := r.planDisksOfCT(); failure != "" {
+	if failure := cmp.Or(r.refuseSettings(t), r.planDisksOfCT()); failure != "" {
 		return failure
 	}
 	r.plan(t, g)
@@ -150,7 +150,7 @@ func (r *restore) planDisksOfCT() string {
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(from), cluster.ByDriveOrder) {
 		drive := from[k]
-		if !cluster.DriveKey.MatchString(k) {
+		if !cluster.DriveKey.MatchString(k) || strings.HasPrefix(drive, "/") {
 			continue
 		}
 		sl := targetDisk{key: k, store: r.store, drive: drive, size: cluster.ParseSize(cluster.Option(drive, "size"))}
@@ -226,6 +226,9 @@ func (r *restore) extractCT(t *cluster.Task) string {
 	}
 	t.Print("restoring '" + r.archive + "' now..")
 	t.Print("extracting archive '" + r.s.storages.Stores[storage.StorageOf(r.archive)].FilePath(r.archive) + "'")
+	if r.exceedsDefaultIDMap(t) {
+		return "command 'lxc-usernsexec -m u:0:100000:65536 -m g:0:100000:65536 -- tar xpf -' failed: exit code 2"
+	}
 	t.Print(fmt.Sprintf("Total bytes read: %d (%dMiB, 300MiB/s)", size, size>>20))
 	return ""
 }
@@ -233,7 +236,8 @@ func (r *restore) extractCT(t *cluster.Task) string {
 func (r *restore) configCT(t *cluster.Task) string {
 	t.Print("merging backed-up and given configuration..")
 	values := r.restoredConfig()
-	maps.DeleteFunc(values, func(k, _ string) bool { return cluster.DriveKey.MatchString(k) })
+	maps.DeleteFunc(values, func(k, v string) bool { return cluster.DriveKey.MatchString(k) && !strings.HasPrefix(v, "/") })
+	r.dropSettings(t, values)
 	for _, sl := range r.disks {
 		values[sl.key] = sl.volid + ",size=" + cluster.FormatSize(sl.size)
 		for part := range strings.SplitSeq(sl.drive, ",") {

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -103,7 +104,7 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		resume(failure)
 		return
 	}
-	if failure := r.planDisksOfVM(t); failure != "" {
+	if failure := cmp.Or(r.refuseSettings(t), r.planDisksOfVM(t)); failure != "" {
 		resume(failure)
 		return
 	}
