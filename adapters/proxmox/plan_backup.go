@@ -64,6 +64,12 @@ func (x *planner) describeBackups(ctx context.Context) {
 			// pve-container API2/LXC.pm#create_vm makes new volumes for all of them.
 			addNote(&subject.PlanItem, "comes back EMPTY: "+strings.Join(a.Omits, ", "))
 		}
+		if keys := subject.archive.Drops(); len(keys) > 0 {
+			addNote(&subject.PlanItem, op.NoteDrops+strings.Join(keys, ", "))
+		}
+		if subject.err != nil {
+			addNote(&subject.PlanItem, op.NoteUnread)
+		}
 		x.markNotRestored(subject)
 		x.addRemaining(subject.PlanItem)
 	}
@@ -122,7 +128,11 @@ func (x *planner) targetBackup() *backup {
 			return b
 		}
 	}
-	return &backup{PlanItem: op.PlanItem{Kind: op.PlanBackup, Name: v.ID, Size: &v.Size, Time: v.CTime}, node: x.seen.Node}
+	b := &backup{PlanItem: op.PlanItem{Kind: op.PlanBackup, Name: v.ID, Size: &v.Size, Time: v.CTime}, node: x.seen.Node}
+	if v.Damaged {
+		b.Note = op.NoteDamaged
+	}
+	return b
 }
 
 // readArchives reads the configurations in backups.

@@ -146,6 +146,9 @@ func contentItem(row inventory.Volume) op.PlanItem {
 		if row.Protected {
 			i.Note = "protected"
 		}
+		if i.Damaged() {
+			addNote(&i, op.NoteDamaged)
+		}
 	}
 	return i
 }

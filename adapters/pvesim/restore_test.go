@@ -397,6 +397,8 @@ func TestRestoreRights(t *testing.T) {
 		return r.call("POST", "/nodes/pve1/"+string(kind), "svc@pve!t", restoreBody(kind, vmid, archive, ""))
 	}
 	check(t, "nothing", post(pvesim.QEMU, "105", vma).Reason, "Permission check failed")
+	r.sim.AddRole("Networks", "SDN.Use")
+	r.sim.Grant("/sdn", "svc@pve", "Networks", true)
 	r.sim.Grant("/vms", "svc@pve", "Backup", true)
 	check(t, "a VMID with no guest", post(pvesim.QEMU, "107", vma).Reason, "Permission check failed")
 	check(t, "another's archive", post(pvesim.QEMU, "105", "local:backup/vzdump-qemu-1-2020.vma").Reason,
@@ -408,7 +410,7 @@ func TestRestoreRights(t *testing.T) {
 	check(t, "backup rights are enough", r.exit(upid), "OK")
 	upid, _ = post(pvesim.LXC, "205", tar).Data.(string)
 	check(t, "a privileged container over an unprivileged one", r.exit(upid),
-		"unable to restore CT 205 - Permission check failed (/, Sys.Modify)")
+		"unable to restore CT 205 - 403 Permission check failed (/, Sys.Modify)")
 	check(t, "state", r.state(205), "web")
 }
 

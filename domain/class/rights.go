@@ -37,7 +37,7 @@ const (
 	OnArchiveStorage                   // that of the archive
 	OnRoot                             // "/"
 	OnStorages                         // "/storage" itself
-	OnBridges                          // those of the interfaces in the archive
+	OnBridges                          // all that the service user can pass on
 	OnMappings                         // those of the devices in the archive
 )
 

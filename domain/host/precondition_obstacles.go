@@ -13,11 +13,25 @@ import (
 // obstacles are the states in which the host would refuse an op, fail half-way, or not refuse it though it
 // should.
 func obstacles(in op.Intent, seen op.Observed) op.Obstacles {
-	var why op.Obstacles
+	why := needsRoot(seen) // first, because removing the others wouldn't help
 	for _, c := range in.About().Needs {
 		why = append(why, obstacle(c, in, seen)...)
 	}
 	return why
+}
+
+// needsRoot returns an obstacle if the host would refuse a token's restore, or damage the guest's files.
+func needsRoot(seen op.Observed) op.Obstacles {
+	if seen.Archive == nil || len(seen.Archive.RootOnly) == 0 {
+		return nil
+	}
+	command := "qmrestore"
+	if seen.Type == op.LXC {
+		command = "pct restore"
+	}
+	return op.Obstacles{op.Obstaclef(op.FieldRootOnly, "only root@pam can restore %s, and writ uses a token. "+
+		"As root@pam, restore to a free VMID through the gateway. Or keep the VMID with %s on node %s, which raises the alarm for a bypass",
+		list(seen.Archive.RootOnly), command, seen.Node)}
 }
 
 // QuickObstacles returns the obstacles that a guest's configuration and status show: finding the others takes longer.
@@ -78,9 +92,12 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 			"delete them separately first, or order it without destroying unreferenced disks", list(apart))
 	case class.DisksRemovable:
 		// The host stops at the first of them, with others gone and the container broken.
+		advice := "make those storages usable there first"
+		if in.Class == op.RestoreOverwrite {
+			advice = "restore to a free VMID, or " + advice
+		}
 		return failIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
-			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first",
-			list(seen.Stays.Strings()))
+			"storage", "the host can't remove all volumes of the container (%s); %s", list(seen.Stays.Strings()), advice)
 	case class.NotReplicated:
 		return failIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
 			"replication", "the guest is replicated (%s); remove that first, or order it with purge", list(seen.Replication))

@@ -58,7 +58,8 @@ func CheckVolumeID(s string) error {
 	for i := range len(name) {
 		c := name[i]
 		if !isAlphanumeric(c) && strings.IndexByte("-_.+=@:/", c) < 0 {
-			return fmt.Errorf("%q is not a supported volume id: letters, digits and - _ . + = @ : / only", clip(s))
+			return fmt.Errorf("%q is not a supported volume id: letters, digits and - _ . + = @ : / only. "+
+				"Rename the file on the node with mv; pvesm path shows where it is", clip(s))
 		}
 	}
 	for part := range strings.SplitSeq(name, "/") {

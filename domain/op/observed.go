@@ -135,6 +135,8 @@ type ConfigSeen struct {
 	StaticIPs []string
 	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.
 	ProtectionOff bool
+	// Unprivileged is the container's option of that name.
+	Unprivileged bool
 	// ShutdownTimeout is the guest's own timeout for a Bulk Shutdown, in seconds; nil if the call's timeout applies.
 	ShutdownTimeout *int
 }
@@ -164,7 +166,7 @@ type VolumeSeen struct {
 	CTime int64  `json:"ctime,omitzero"` // UNIX seconds; 0 where the storage has none (ZFS, RBD)
 	// Content is the storage's content type: images, rootdir, backup, iso, …
 	Content   string `json:"content,omitempty"`
-	VMID      int    `json:"vmid,omitzero"` // the owner according to the name; 0 if there is none
+	VMID      int    `json:"vmid,omitzero"` // the owner in the host's list; 0 if there is none
 	Protected bool   `json:"protected,omitzero"`
 	// Users lists guests whose configuration names it, such as "qemu/105 scsi0", and its linked clones.
 	Users []string `json:"users,omitempty"`
@@ -172,6 +174,10 @@ type VolumeSeen struct {
 	// clone or a replication job. Neither is recorded.
 	Guests     []VolumeUser `json:"-"`
 	OtherUsers bool         `json:"-"`
+	// Damaged reports whether a backup has failed its verification. RootOnly lists the settings that only root@pam can restore
+	// from it. Neither is recorded.
+	Damaged  bool     `json:"-"`
+	RootOnly []string `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
 	Recreated string `json:"-"`
 	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected: that guest has a

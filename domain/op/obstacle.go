@@ -20,6 +20,7 @@ const (
 	FieldAddress    = "address"       // of a successor, in the SDN
 	FieldLeftover   = "leftover"      // a disk that a destroy would leave behind
 	FieldUsers      = "users"         // other guests that use the guest's disks
+	FieldRootOnly   = "root_only"     // settings in a backup that no token can restore
 )
 
 // An Obstacle is something that stops an op. Only its field may decide anything. Records and the API hold it as one string,

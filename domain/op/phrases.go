@@ -18,6 +18,12 @@ const (
 	NoteWithout = "WITHOUT "
 	// NoteRestored marks the backup that a restore uses.
 	NoteRestored = "this one is restored"
+	// NoteDamaged marks a backup that has failed its verification.
+	NoteDamaged = "DAMAGED: its verification failed"
+	// NoteUnread marks a restored backup whose configuration couldn't be read.
+	NoteUnread = "its settings are unknown"
+	// NoteDrops precedes the settings that a restore leaves out.
+	NoteDrops = "DROPS "
 	// GapBackups begins PlanGap.What if backups could not be listed.
 	GapBackups = "backups "
 )
@@ -43,6 +49,20 @@ func (i PlanItem) guestInside() string {
 // Incomplete reports whether a backup lacks disks of its guest.
 func (i PlanItem) Incomplete() bool { return strings.Contains(i.Note, NoteWithout) }
 
+// Damaged reports whether a backup has failed its verification.
+func (i PlanItem) Damaged() bool {
+	return i.Verification == "failed" || strings.Contains(i.Note, NoteDamaged)
+}
+
+func (i PlanItem) isUnread() bool { return strings.Contains(i.Note, NoteUnread) }
+
+// dropped returns the settings that the restore of this backup leaves out.
+func (i PlanItem) dropped() string {
+	_, rest, _ := strings.Cut(i.Note, NoteDrops)
+	settings, _, _ := strings.Cut(rest, ";")
+	return settings
+}
+
 // IsRestored reports whether a restore uses this backup.
 func (i PlanItem) IsRestored() bool { return strings.Contains(i.Note, NoteRestored) }
 
@@ -60,6 +80,19 @@ const (
 // Unexpected returns the obstacle for a member of FieldExpect that has another value on the host.
 func Unexpected(member, signed, found string) Obstacle {
 	return Obstaclef(FieldExpect+"."+member, signedFor, signed, found)
+}
+
+// DidNotRestore begins the reason that names the settings which a successful restore has left out.
+const DidNotRestore = "the host did not restore "
+
+// DroppedNote returns that reason as a suffix for a message; empty if there is none.
+func (e *Succeeded) DroppedNote() string {
+	for _, reason := range e.Evidence.Reasons {
+		if strings.HasPrefix(reason, DidNotRestore) {
+			return "; " + reason
+		}
+	}
+	return ""
 }
 
 // NothingSent follows the cause in the message of an op that failed before its launch. Advice may follow it.

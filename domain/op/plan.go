@@ -75,8 +75,8 @@ type PlanItem struct {
 	Users []string `json:"users,omitempty"`
 	// NotRestored is set for a volume that the restored backup lacks.
 	NotRestored *NotRestored `json:"not_restored,omitzero"`
-	// Verification is "ok" or "failed" if a Proxmox Backup Server has verified the backup. It changes, so it isn't
-	// recorded.
+	// Verification is "ok" or "failed" if a Proxmox Backup Server has verified the backup. Only a failure is
+	// recorded, in the note.
 	Verification string `json:"-"`
 }
 
@@ -91,6 +91,21 @@ type PlanGap struct {
 // Leaves reports whether the plan says that a volume remains.
 func (p Plan) Leaves(volid string) bool {
 	return slices.ContainsFunc(p.Remains, func(i PlanItem) bool { return i.Kind == PlanVolume && i.Name == volid })
+}
+
+// NewestBackup returns the newest backup that is known to be the guest's, or nil. Unsure reports whether it may have others.
+func (p Plan) NewestBackup() (newest *PlanItem, unsure bool) {
+	unsure = slices.ContainsFunc(p.Unknown, PlanGap.AboutBackups)
+	for _, item := range p.Remains {
+		switch {
+		case item.Kind != PlanBackup:
+		case item.OwnerUnknown():
+			unsure = true
+		case newest == nil || item.Time > newest.Time:
+			newest = &item
+		}
+	}
+	return newest, unsure
 }
 
 // ActiveJobs returns the backup jobs that go on while the plan's guest waits. Only the plans of requests have them.

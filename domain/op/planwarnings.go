@@ -36,13 +36,18 @@ type Warning struct {
 
 func (w Warning) String() string { return w.Title + ". " + w.Text }
 
-// Warnings returns what a restore or rollback does that people may not expect, the worst first.
+// Warnings returns what a restore, rollback or wipe does that people may not expect, the worst first.
 func (p Plan) Warnings() []Warning {
 	switch {
 	case p.RemovesProtection:
 		return []Warning{{
 			Title: "The rollback removes the guest's protection",
 			Text:  "The guest wasn't protected when the snapshot was made. Protect it again afterwards.",
+		}}
+	case p.onlyUnmounts():
+		return []Warning{{
+			Title: "The files aren't erased", Advice: true,
+			Text: "Without cleanup_disks, the directory is only unmounted, and its files stay on the disk.",
 		}}
 	case p.Class != RestoreOverwrite || len(p.TakesAway) == 0:
 		return nil
@@ -67,6 +72,11 @@ func (p Plan) Warnings() []Warning {
 		Text: "If this restore fails half-way, the guest is lost. In Proxmox VE, a restore to a free VMID needs no approval, " +
 			"and leaves this guest as it is. " + dontRunBoth,
 	})
+}
+
+func (p Plan) onlyUnmounts() bool {
+	wipesDisks := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.Kind == PlanDevice })
+	return p.Target.Pool != nil && p.Target.Pool.Kind == Directory && len(p.TakesAway) > 0 && !wipesDisks
 }
 
 const dontRunBoth = "Don't run both guests: they may have the same addresses."
@@ -118,8 +128,20 @@ func (p Plan) archiveWarnings() (all []Warning) {
 		return nil // which is an obstacle
 	}
 	archive := p.Remains[at]
-	if archive.Verification == "failed" {
+	if archive.Damaged() {
 		all = append(all, Warning{Title: "The backup is damaged", Text: "Its last verification failed."})
+	}
+	if settings := archive.dropped(); settings != "" {
+		all = append(all, Warning{
+			Title: "The container will lose " + settings,
+			Text:  "Only root@pam can restore such settings. Add them again on the node, or restore to a free VMID as root@pam.",
+		})
+	}
+	if archive.isUnread() {
+		all = append(all, Warning{
+			Title: "The backup's configuration can't be read",
+			Text:  "If the backup is damaged, or has settings that only root@pam can restore, the guest may be lost.",
+		})
 	}
 	recordsVolumes := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.NotRestored != nil })
 	contains := ""

@@ -32,6 +32,7 @@ var (
 
 	backupInFolder = regexp.MustCompile(`^backup/vzdump-(?:qemu|lxc|openvz)-(\d+)-[^/]+$`)
 	backupOnServer = regexp.MustCompile(`^backup/[^\s_/]+/(\d+)/[^/]+$`)
+	backupFile     = regexp.MustCompile(`:backup/[^/]+\.(?:tgz|(?:tar|vma)(?:\.\w+)?)$`)
 	notADisk       = regexp.MustCompile(`^(?:backup|iso|vztmpl|snippets|import)/`)
 )
 
@@ -56,6 +57,15 @@ func ParseVolumeName(name string) VolumeName {
 		v.DiskOwner = guest
 	}
 	return v
+}
+
+// OwnerForRights returns the guest whose rights the host checks for a volume; 0 if there is none. The host's list also takes other
+// numbers in a backup's file name for its owner, such as a year. For a storage plugin's own names, only the list knows the owner.
+func (v VolumeSeen) OwnerForRights() int {
+	if backupFile.MatchString(v.ID) {
+		return ParseVolumeID(v.ID).BackupOwner
+	}
+	return v.VMID
 }
 
 // numberIn returns the group that a form captures; empty if the name has another form.

@@ -111,9 +111,9 @@ func (s *ServiceUser) expireToken(ctx context.Context, at api.Endpoint, by api.S
 	return err
 }
 
-// Grant adds one of the token's rights, without propagation. The host removes a right on a guest with the guest.
+// Grant adds one of the token's rights. The host removes a right on a guest with the guest.
 func (s *ServiceUser) Grant(ctx context.Context, at api.Endpoint, by api.Scope, r api.Right) error {
-	query := url.Values{"path": {r.Object}, "propagate": {"0"}, "roles": {by.RoleFor(r.Privilege)}, "tokens": {by.FullToken()}}
+	query := url.Values{"path": {r.Object}, "propagate": {r.Propagate()}, "roles": {by.RoleFor(r.Privilege)}, "tokens": {by.FullToken()}}
 	_, err := s.write(ctx, at, api.Mutation{
 		Kind: api.GrantRight, Scope: by, Request: op.Request{Method: http.MethodPut, Path: api.ACLPath, Query: query.Encode()},
 	})

@@ -63,6 +63,14 @@ type Form struct {
 // Right is a privilege on an object.
 type Right struct{ Object, Privilege string }
 
+// Propagate returns the host's parameter of that name. Only the use of networks and mappings applies below the object.
+func (r Right) Propagate() string {
+	if r.Privilege == "SDN.Use" || r.Privilege == "Mapping.Use" {
+		return "1"
+	}
+	return "0"
+}
+
 const (
 	ticketPath = "/access/ticket"
 	ACLPath    = "/access/acl"
@@ -227,7 +235,7 @@ func (m Mutation) grantsNeededRight() error {
 	for _, r := range m.Scope.Rights {
 		grant := Params{
 			"path":      Exactly(r.Object),
-			"propagate": Exactly("0"),
+			"propagate": Exactly(r.Propagate()),
 			"roles":     Exactly(m.Scope.RoleFor(r.Privilege)),
 			"tokens":    Exactly(m.Scope.FullToken()),
 		}

@@ -117,8 +117,8 @@ func taskOf(t Attempt) (typ, id string) {
 		return typ, api.FormatVMID(t.Guest.VMID)
 	case target.Volume != "":
 		// The id is the owner in the volume's name, if any (pve-storage API2/Storage/Content.pm#delete).
-		if v := t.Seen.Volume; v != nil && v.VMID != 0 {
-			return typ, api.FormatVMID(v.VMID) + "@" + target.Storage()
+		if v := t.Seen.Volume; v != nil && v.OwnerForRights() != 0 {
+			return typ, api.FormatVMID(v.OwnerForRights()) + "@" + target.Storage()
 		}
 		return typ, target.Storage()
 	case target.Pool != nil && target.Pool.VolumeGroup != "":

@@ -9,7 +9,7 @@ import (
 )
 
 // rightsOf returns exactly the rights that the class's description requires for an attempt's token. Rights that depend
-// on the configuration in an archive come from Driver.ExtraRights.
+// on the configuration in an archive come from Driver.ExtraRights and grantUse.
 func rightsOf(t Attempt) []api.Right {
 	var rights []api.Right
 	for _, r := range t.Class.On(t.Target).Rights {
@@ -31,13 +31,13 @@ func (t Attempt) appliesTo(c class.Case) bool {
 	case class.Always:
 		return true
 	case class.OwnedBackup:
-		return volume != nil && volume.VMID != 0
+		return volume != nil && volume.OwnerForRights() != 0
 	case class.StrayBackup:
-		return volume == nil || volume.VMID == 0
+		return volume == nil || volume.OwnerForRights() == 0
 	case class.OthersArchive:
-		return archive != nil && archive.VMID != 0 && archive.VMID != t.Guest.VMID
+		return archive != nil && archive.OwnerForRights() != 0 && archive.OwnerForRights() != t.Guest.VMID
 	case class.StrayArchive:
-		return archive != nil && archive.VMID == 0
+		return archive != nil && archive.OwnerForRights() == 0
 	case class.RemovingStorages:
 		return t.query().Get("cleanup-config") == "1"
 	case class.Starting:
@@ -64,9 +64,9 @@ func (t Attempt) object(on class.Object) string {
 		return "/vms/" + api.FormatVMID(t.Guest.VMID)
 	case class.OnBackedUp:
 		if t.Seen.Archive != nil {
-			return "/vms/" + api.FormatVMID(t.Seen.Archive.VMID)
+			return "/vms/" + api.FormatVMID(t.Seen.Archive.OwnerForRights())
 		}
-		return "/vms/" + api.FormatVMID(t.Seen.Volume.VMID)
+		return "/vms/" + api.FormatVMID(t.Seen.Volume.OwnerForRights())
 	case class.OnStorage:
 		return "/storage/" + t.Target.Storage()
 	case class.OnGivenStorage:

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -44,7 +45,9 @@ func restoreDriver() *Driver {
 				return err
 			}
 			now, _, err := h.ReadVolume(ctx, t.Node, t.Seen.Archive.ID)
-			if err == nil && (now == nil || !sameAs(now, t.Seen.Archive)) {
+			if err == nil && now == nil {
+				err = fmt.Errorf("the archive %s does not exist any more", t.Seen.Archive.ID)
+			} else if err == nil && !sameAs(now, t.Seen.Archive) {
 				err = fmt.Errorf("the archive %s is no longer the same", t.Seen.Archive.ID)
 			}
 			return err
@@ -94,8 +97,32 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: "+
 			"wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
+	if seen.Archive != nil {
+		if seen.Archive.RootOnly, err = rootOnlySettings(ctx, h, a, seen); err != nil {
+			return op.Observed{}, err
+		}
+	}
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
 	return seenOrUnsettled(a.Intent.Target, seen, err)
+}
+
+// archiveTimeout limits how long plans and requests wait for a backup's configuration.
+const archiveTimeout = 15 * time.Second
+
+// rootOnlySettings returns what only root@pam can restore. A configuration that the host can't read is no obstacle, because this
+// may be the only backup, and the plan warns of it. But a launch needs the host's answer: a lost reply must not hide an id map.
+func rootOnlySettings(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) ([]string, error) {
+	launches := a.Nonce != ""
+	if !launches {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, archiveTimeout)
+		defer cancel()
+	}
+	archive, err := h.ReadArchive(ctx, seen.Node, seen.Archive.ID)
+	if launches && api.Unavailable(err) {
+		return nil, err
+	}
+	return archive.RootOnly(a.Intent.Params, seen), nil
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,

@@ -182,10 +182,8 @@ func TestRestoreRights(t *testing.T) {
 		"WritAttempt on /vms/107",
 		"WritAttempt-Datastore.AllocateSpace on /storage/local",
 		"WritAttempt-Datastore.AllocateSpace on /storage/local-lvm",
-		"WritAttempt-Mapping.Use on /mapping/pci/gpu",
-		"WritAttempt-Mapping.Use on /mapping/usb/key",
-		"WritAttempt-SDN.Use on /sdn/zones/localnetwork/vmbr0",
-		"WritAttempt-SDN.Use on /sdn/zones/localnetwork/vmbr1/7",
+		"WritAttempt-Mapping.Use on /mapping",
+		"WritAttempt-SDN.Use on /sdn",
 		"WritAttempt-VM.Backup on /vms/106",
 	}
 	if !slices.Equal(got, want) {
@@ -193,23 +191,22 @@ func TestRestoreRights(t *testing.T) {
 	}
 }
 
-func TestRestoreRightsOfMalformedBackup(t *testing.T) {
-	for name, config := range map[string]map[string]string{
-		"VLAN":   {"net0": "virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=../../vms"},
-		"bridge": {"net0": "virtio=BC:24:11:00:00:01,bridge=../../vms/100"},
-		"device": {"hostpci0": "mapping=../../vms/100"},
+func TestRestoreWorksWithNarrowerRights(t *testing.T) {
+	for name, narrow := range map[string]func(*pvesim.Sim){
+		"one bridge, and no mappings": func(sim *pvesim.Sim) {
+			sim.Grant("/sdn", proxmoxtest.ServiceUser, "NoAccess", true)
+			sim.Grant("/mapping", proxmoxtest.ServiceUser, "NoAccess", true)
+			sim.Grant("/sdn/zones/localnetwork/vmbr0", proxmoxtest.ServiceUser, "WritService", false)
+		},
+		"no role for mappings": func(sim *pvesim.Sim) {
+			sim.EditUserConfig(func(c *cluster.UserConfig, _ func() string) { delete(c.Roles, "WritAttempt-Mapping.Use") })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
+			narrow(r.Sim)
 			r.Guest(pvesim.QEMU)
-			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.VMID, g.Disks, g.MACs, g.Config = 106, []string{"local-lvm:1"}, nil, config })
-			o := r.Order(proxmoxtest.RestoreOf(pvesim.QEMU, r.Backup(106)))
-			_, _ = o.Launch(t.Context())
-			for _, q := range r.Sim.Requests()[r.Asked:] {
-				if strings.HasSuffix(q.Path, "/access/acl") && strings.Contains(q.Query, "..") {
-					t.Errorf("rights: got %s", q.Query)
-				}
-			}
+			r.Order(proxmoxtest.RestoreOf(pvesim.QEMU, r.Backup(107))).Play().Want(t, "none", op.EffectDone)
 		})
 	}
 }
@@ -374,7 +371,7 @@ func TestRestoreLeavesNoContainer(t *testing.T) {
 	o := r.Restore(pvesim.LXC)
 	r.Fault(cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*vm-107-disk-1", Text: "busy"})
 	e := o.Play()
-	e.Want(t, "none", op.EffectPartial, "there is no lxc guest with VMID 107 any more", "is lost", "restore it once more by hand")
+	e.Want(t, "none", op.EffectPartial, "there is no lxc guest with VMID 107 any more", "is lost", "from an older backup")
 	if !slices.Equal(e.Finding.Residue, []string{"local-lvm:vm-107-disk-1"}) {
 		t.Errorf("residue: got %q, want the disk that could not be freed", e.Finding.Residue)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -66,7 +67,7 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	case s.Gone != "":
 		return goneInRestore(ctx, s)
 	case p.taskSucceeded():
-		return withOldVolumes(ctx, s, afterSuccessfulRestore(s)), nil
+		return withOldVolumes(ctx, s, withDropped(p, afterSuccessfulRestore(s))), nil
 	case emptied(p.Before, s.Now) && s.taskRan():
 		return stubOfRestore(ctx, s), nil
 	case emptied(p.Before, s.Now):
@@ -79,7 +80,7 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 // lostGuestText tells people that the guest can't be saved.
 func lostGuestText(p *Probe) string {
 	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: "+
-		"restore it once more by hand", p.Attempt.archive())
+		"read the cause in the task's log, and restore again in Proxmox VE, from an older backup if this one is damaged", p.Attempt.archive())
 }
 
 func unlockAdvice(g op.Guest, node string) string {
@@ -116,6 +117,16 @@ func afterSuccessfulRestore(s *guestResult) host.Finding {
 	}
 	return newFinding(op.EffectDone, nil, s.taskOutcome,
 		fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
+}
+
+// withDropped adds the settings that the host has left out. It reads the task's log, because the backup may be gone by now.
+func withDropped(p *Probe, f host.Finding) host.Finding {
+	if keys := inventory.Dropped(p.Log); len(keys) > 0 {
+		f.Evidence.Reasons = append(f.Evidence.Reasons, fmt.Sprintf(
+			"%s%s: copy the lines from the task's log to /etc/pve/lxc/%d.conf on node %s",
+			op.DidNotRestore, strings.Join(keys, ", "), p.Guest.VMID, p.Before.Node))
+	}
+	return f
 }
 
 // withOldVolumes adds the old guest's remaining volumes to a finding. If the host can't remove a machine's disk, it only logs
@@ -190,6 +201,10 @@ func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 	if s.Now.Lock != "" {
 		reasons = append(reasons,
 			fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockAdvice(p.Guest, s.Now.Node)))
+	}
+	if p.Guest.Type == op.QEMU {
+		reasons = append(reasons, fmt.Sprintf("writ can only replace or remove the stub once it has an identity: run %s on node %s",
+			inventory.NewIdentity(p.Guest.VMID), s.Now.Node))
 	}
 	residue, more := remainingVolumes(ctx, p, s.Now.Node, nil, true)
 	return partlyRestored(s, residue, append(reasons, more...)...)

@@ -3,9 +3,8 @@ package executor
 import (
 	"context"
 	"fmt"
-	"regexp"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,75 +13,58 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-var (
-	archivedLine = regexp.MustCompile(`^(net|hostpci|usb)[0-9]+: (.+)$`)
-	nameForm     = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]*$`)
-)
-
-// archivedRights returns the rights for the bridges and mapped devices in the backup's configuration, and for its
-// storages if the writ names none. The host checks them in the task, before any effect (qemu-server
-// QemuServer.pm#restore_vma_archive, pve-guest-common GuestHelpers.pm#check_vnet_access).
-//
-// Only the nodes' own bridges are supported. If an interface is on a virtual network of another zone, or has a list of
-// VLANs, the task refuses, and people have to restore the backup.
-func archivedRights(ctx context.Context, h *inventory.Cluster, t Attempt) ([]api.Right, error) {
-	text, err := h.ReadArchivedConfig(ctx, t.Node, t.archive())
+// archivedRights returns the rights for the backup's storages, if the writ names none.
+func archivedRights(ctx context.Context, h *inventory.Cluster, t Attempt) (rights []api.Right, _ error) {
+	if t.orderedStorage() != "" {
+		return nil, nil
+	}
+	archive, err := h.ReadArchive(ctx, t.Node, t.archive())
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; order the restore with a storage", err)
 	}
-	var rights []api.Right
-	if t.query().Get("storage") == "" {
-		archive, err := inventory.ParseArchive(text)
-		if err != nil {
-			return nil, err
-		}
-		for _, storage := range archive.Storages() {
-			rights = append(rights, api.Right{Object: "/storage/" + storage, Privilege: "Datastore.AllocateSpace"})
-		}
-	}
-	for line := range strings.Lines(text) {
-		line = strings.TrimRight(line, "\r\n")
-		if strings.HasPrefix(line, "[") {
-			break // snapshots, which aren't restored
-		}
-		m := archivedLine.FindStringSubmatch(line)
-		if m == nil {
-			continue
-		}
-		more, err := rightFor(m[1], m[2])
-		if err != nil {
-			return nil, err
-		}
-		if more.Object != "" && !slices.Contains(rights, more) {
-			rights = append(rights, more)
-		}
+	for _, storage := range archive.Storages() {
+		rights = append(rights, api.Right{Object: "/storage/" + storage, Privilege: "Datastore.AllocateSpace"})
 	}
 	return rights, nil
 }
 
-// rightFor returns the right that one device needs; zero if it needs none.
-func rightFor(kind, value string) (api.Right, error) {
-	if kind != "net" {
-		mapping, ok := inventory.Property(value, "mapping")
-		if !ok || !nameForm.MatchString(mapping) {
-			return api.Right{}, nil
+// grantUse lets a restore's token use the networks and mappings that the service user can pass on. An installation may have fewer
+// rights or roles than setup creates. If the backup needs one of those, the host's task names it before it replaces any disk.
+func (p *tokenIssuer) grantUse(ctx context.Context) error {
+	held, err := p.permissions(ctx, "")
+	if err != nil {
+		return err
+	}
+	inherited, err := p.permissions(ctx, "?path=%2Fmapping") // the list omits this path unless it has an entry
+	if err != nil {
+		return err
+	}
+	maps.Copy(held, inherited)
+	for _, r := range slices.Concat(held.grantable("/sdn", "SDN.Use"), held.grantable("/mapping", "Mapping.Use")) {
+		by := p.by
+		by.Rights = append(slices.Clip(by.Rights), r)
+		err := p.host.Grant(ctx, p.at, by, r)
+		if e := api.AsStatus(err); e != nil && strings.HasSuffix(e.Text(), "role '"+by.RoleFor(r.Privilege)+"' does not exist") {
+			continue
+		} else if err != nil {
+			return err
 		}
-		return api.Right{Object: "/mapping/" + strings.TrimPrefix(kind, "host") + "/" + mapping, Privilege: "Mapping.Use"}, nil
+		p.by = by
 	}
-	bridge, ok := inventory.Property(value, "bridge")
-	if !ok || !nameForm.MatchString(bridge) {
-		return api.Right{}, nil
-	}
-	object := "/sdn/zones/localnetwork/" + bridge
-	if tag, tagged := inventory.Property(value, "tag"); tagged {
-		if _, err := strconv.ParseUint(tag, 10, 16); err != nil {
-			return api.Right{}, fmt.Errorf("the backup's configuration has an interface with the invalid VLAN %q", api.Clip(tag))
+	return nil
+}
+
+// grantable returns the topmost objects of a tree on which the holder can grant a privilege.
+func (held permissions) grantable(root, privilege string) (rights []api.Right) {
+	for _, object := range slices.Sorted(maps.Keys(held)) {
+		_, has := held[object][privilege]
+		_, mayGrant := held[object]["Permissions.Modify"]
+		covered := slices.ContainsFunc(rights, func(r api.Right) bool { return strings.HasPrefix(object, r.Object+"/") })
+		if strings.HasPrefix(object+"/", root+"/") && has && mayGrant && !covered {
+			rights = append(rights, api.Right{Object: object, Privilege: privilege})
 		}
-		object += "/" + tag
-	} else if _, list := inventory.Property(value, "trunks"); list {
-		return api.Right{}, nil
 	}
-	return api.Right{Object: object, Privilege: "SDN.Use"}, nil
+	return rights
 }
 
 const lockTimeout = 15 * time.Second

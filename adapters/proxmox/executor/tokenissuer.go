@@ -261,6 +261,11 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 			return err
 		}
 	}
+	if p.attempt.Class == op.RestoreOverwrite {
+		if err := p.grantUse(ctx); err != nil {
+			return err
+		}
+	}
 	for _, r := range p.by.Rights {
 		if err := p.checkRight(ctx, r); err != nil {
 			return err
@@ -269,16 +274,28 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 	return recheck(ctx, p.host.Cluster, p.driver, p.attempt, p.expires)
 }
 
-// checkRight checks at the node that the token's privileges on an object are exactly those that the request needs.
-func (p *tokenIssuer) checkRight(ctx context.Context, r api.Right) error {
-	path := "/access/permissions?" + url.Values{"path": {r.Object}, "userid": {p.by.FullToken()}}.Encode()
+// permissions maps objects to their privileges, and those to whether they propagate.
+type permissions map[string]map[string]api.Flag
+
+// permissions reads those of the service user, or of the token that the query names.
+func (p *tokenIssuer) permissions(ctx context.Context, query string) (permissions, error) {
+	path := "/access/permissions" + query
 	reply, err := p.host.GetAsUser(ctx, p.at, path)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var byPath map[string]map[string]api.Flag
+	byPath := permissions{}
 	if err := reply.Decode(&byPath); err != nil {
-		return fmt.Errorf("GET %s: %w", path, err)
+		return nil, fmt.Errorf("GET %s: %w", path, err)
+	}
+	return byPath, nil
+}
+
+// checkRight checks at the node that the token's privileges on an object are exactly those that the request needs.
+func (p *tokenIssuer) checkRight(ctx context.Context, r api.Right) error {
+	byPath, err := p.permissions(ctx, "?"+url.Values{"path": {r.Object}, "userid": {p.by.FullToken()}}.Encode())
+	if err != nil {
+		return err
 	}
 	rights, role := byPath[r.Object], p.by.RoleFor(r.Privilege)
 	needed := 0
@@ -292,7 +309,7 @@ func (p *tokenIssuer) checkRight(ctx context.Context, r api.Right) error {
 	case !held:
 		return fmt.Errorf("the attempt's token lacks %s on %s: user %s must have it there, and role %s hold it",
 			r.Privilege, r.Object, p.by.User, role)
-	case len(rights) > needed || bool(propagates):
+	case len(rights) > needed || (bool(propagates) && r.Propagate() == "0"):
 		return fmt.Errorf("the attempt's token may do more than it needs on %s (%q): role %s must hold %s and nothing else",
 			r.Object, slices.Sorted(maps.Keys(rights)), role, r.Privilege)
 	}

@@ -24,6 +24,8 @@ type Archive struct {
 	DefaultStorages map[string]string
 	// Omits are the drives and mount points that the configuration names and the backup lacks.
 	Omits []string
+
+	settings map[string]string
 }
 
 // Storages returns the storages in DefaultStorages, sorted.
@@ -53,6 +55,8 @@ func (cl *Cluster) ReadArchive(ctx context.Context, node, volid string) (Archive
 // qmdumpLine names a drive that is in the backup of a virtual machine, and its storage (qemu-server
 // VZDump/QemuServer.pm#assemble).
 var qmdumpLine = regexp.MustCompile(`^#qmdump#map:([a-z]+[0-9]+):[^:]*:([^:]*)`)
+
+var cloudInitVolume = regexp.MustCompile(`^([A-Za-z][\w.-]*):(?:\d+/)?vm-\d+-cloudinit(?:\.\w+)?$`)
 
 // ParseArchive parses the configuration inside a backup.
 func ParseArchive(text string) (Archive, error) {
@@ -88,8 +92,11 @@ func ParseArchive(text string) (Archive, error) {
 		return Archive{}, err
 	}
 	c.readNetworks(c.Seen.Type, values)
-	a := Archive{Guest: c.Seen, Holds: make(map[string]string), DefaultStorages: defaults}
+	a := Archive{Guest: c.Seen, Holds: make(map[string]string), DefaultStorages: defaults, settings: values}
 	for key, value := range values {
+		if m := cloudInitVolume.FindStringSubmatch(DriveVolume(value)); m != nil && volumeKey[op.QEMU].MatchString(key) {
+			defaults[key] = m[1] // the backup lacks it, but a restore creates it
+		}
 		if !isDiskInUse(a.Guest.Type, key, value) {
 			continue // such as a bind mount, which a destroy leaves alone
 		}

@@ -88,7 +88,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	c.Seen.Config = op.ConfigSeen{
 		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
 		FenceLine: notes.Kept != "" && !notes.Stuck(), ProtectionOff: text["protection"] == "0",
-		ShutdownTimeout: shutdownTimeout(text["startup"]),
+		ShutdownTimeout: shutdownTimeout(text["startup"]), Unprivileged: text["unprivileged"] == "1",
 	}
 	if c.Seen.UID != "" {
 		c.Seen.Config.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)

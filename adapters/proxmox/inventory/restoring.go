@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -24,4 +26,18 @@ func (cl *Cluster) Restores(ctx context.Context, vmid int) (running []string, er
 		}
 	}
 	return running, err
+}
+
+// RestoredAfter reports whether a guest was restored successfully after a task began, on that task's node.
+func (cl *Cluster) RestoredAfter(ctx context.Context, vmid int, upid string) (bool, error) {
+	earlier, err := api.ParseUPID(upid)
+	if err != nil {
+		return false, err
+	}
+	rows, err := cl.ListTasks(ctx, earlier.Node, url.Values{"vmid": {api.FormatVMID(vmid)}})
+	return slices.ContainsFunc(rows, func(row TaskRow) bool {
+		u, _ := api.ParseUPID(row.UPID)
+		isRestore := u.Type == "qmrestore" || u.Type == "vzrestore"
+		return isRestore && u.Start > earlier.Start && host.Succeeded(row.Status)
+	}), err
 }

@@ -87,8 +87,8 @@ const unreadLog = "(the task's log could not be read: "
 // HasLog reports whether the log could be read.
 func HasLog(log []string) bool { return len(log) > 0 && !strings.HasPrefix(log[0], unreadLog) }
 
-// logTail reads the end of a task's log, and the warnings before it. The log is only for people, so a read error
-// isn't retried.
+// logTail reads the end of a task's log, and the warnings and dropped settings before it. The log is only for people, so a read
+// error isn't retried.
 func (cl *Cluster) logTail(ctx context.Context, u api.UPID, base string, warned bool) []string {
 	lines, total, err := cl.logLines(ctx, u, base, 0, tailLines)
 	switch {
@@ -104,7 +104,7 @@ func (cl *Cluster) logTail(ctx context.Context, u api.UPID, base string, warned 
 		return lines
 	}
 	rest, end := lines[:len(lines)-tailLines], lines[len(lines)-tailLines:]
-	rest = slices.DeleteFunc(rest, func(line string) bool { return !strings.HasPrefix(line, WarningMark) })
+	rest = slices.DeleteFunc(rest, func(line string) bool { return !strings.HasPrefix(line, WarningMark) && !isRawSetting(line) })
 	return slices.Concat(rest[:min(len(rest), keptWarnings)], end)
 }
 

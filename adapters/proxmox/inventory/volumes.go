@@ -126,6 +126,7 @@ func (cl *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volu
 			return nil, nil, fmt.Errorf("storage %s of node %s doesn't report the size of %s", storage, node, volid)
 		}
 		v := &op.VolumeSeen{ID: volid, Size: size, Content: row.Content, Protected: bool(row.Protected)}
+		v.Damaged = row.Verification.State == "failed"
 		if row.CTime != nil {
 			v.CTime = max(0, int64(*row.CTime))
 		}

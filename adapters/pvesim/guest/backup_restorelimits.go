@@ -91,10 +91,6 @@ func (r *restore) dropSettings(t *cluster.Task, values map[string]string) {
 	if t.User == cluster.RootUser {
 		return
 	}
-	if r.header.Config["unprivileged"] == "1" && values["unprivileged"] != "1" && values["features"] != "" {
-		t.Print("changing from unprivileged to privileged, skipping features")
-		delete(values, "features")
-	}
 	raw := slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(key string) bool {
 		return !strings.HasPrefix(key, "lxc.") || key == "lxc.environment.runtime"
 	})

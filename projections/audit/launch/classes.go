@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -280,7 +281,7 @@ func TaskOf(l *op.Launching) (typ, id string) {
 		id = strconv.Itoa(t.Guest.VMID)
 	case t.Volume != "":
 		id = t.Storage()
-		if v := l.Observed.Volume; v != nil && v.VMID != 0 { // the owner, if the volume's name shows it
+		if v := l.Observed.Volume; v != nil && v.VMID != 0 && !isOwnerlessBackup(t.Volume) {
 			id = fmt.Sprintf("%d@%s", v.VMID, id)
 		}
 	case t.Disk != "":
@@ -291,4 +292,12 @@ func TaskOf(l *op.Launching) (typ, id string) {
 		id = t.Pool.Name
 	}
 	return typ, id
+}
+
+var backupFile = regexp.MustCompile(`:backup/(vzdump-(?:qemu|lxc|openvz)-\d+-)?[^/]+\.(?:tgz|(?:tar|vma)(?:\.\w+)?)$`)
+
+// isOwnerlessBackup reports whether a backup's file name shows no guest. The host's list may still take a number in it for one.
+func isOwnerlessBackup(volume string) bool {
+	m := backupFile.FindStringSubmatch(volume)
+	return m != nil && m[1] == ""
 }
