@@ -162,7 +162,7 @@ func AnswerFor(o *op.Op) Answer {
 		case len(a.LeftBehind) > 0:
 			a.Detail = "it took effect"
 		}
-		a.Detail += leftBehind(a.LeftBehind)
+		a.Detail += o.Succeeded.DroppedNote() + leftBehind(a.LeftBehind)
 	case op.StateFailed, op.StateFailedClean:
 		a.Outcome = Failed
 		a.Failure = o.Failed
