@@ -154,6 +154,9 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if err != nil {
 		return nil, false, err
 	}
+	if i := r.plan.Obstacles.Index(op.FieldRootOnly); i >= 0 { // no approval, shutdown or wait changes a backup
+		return nil, false, refused(reasonNotNow, "", "%s", r.plan.Obstacles[i].Text)
+	}
 	r.doc.After = spec.after
 	if spec.after != "" {
 		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldStatus)

@@ -24,7 +24,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	case o.State.InFlight():
 		in.addRun(&s)
 	case o.State == op.StateSucceeded:
-		s.end(OutcomeSucceeded, o.Succeeded.At, "")
+		s.end(OutcomeSucceeded, o.Succeeded.At, strings.TrimPrefix(o.Succeeded.DroppedNote(), "; "))
 		s.LeftBehind = o.Succeeded.Residue
 		if s.Guest == bin.StateDestroying && in.Wait.Request == s.Nonce { // the guest's stream is about to say so
 			s.Guest, s.Damage = bin.StateGone, nil
