@@ -177,6 +177,7 @@ export function whyText(op, before) {
   if (op.state === 'voided') return op.ended_by ? quotedReason(op.detail) : fullStop(op.detail ?? '');
   if (isRetried(op)) return fullStop(op.status.why ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
+  if (op.state === 'succeeded' && op.status?.why) return fullStop(op.status.why);
   if (isBlocked(op)) {
     if (obstaclesIn(op.detail).some(isAnotherGuest)) {
       const old = before ?? namesIn(op.detail)?.signed, now = nameNow(op.detail) ?? op.name;
