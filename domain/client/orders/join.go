@@ -86,6 +86,12 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			return p
 		case call.isBarredByKeep(before, now), call.held.stops(before):
 			return p // approvals from before the keep or the wait don't count, so people are asked again
+		case call.outdates(before, now):
+			p.askedAt, overtaken = now, true // people are asked again, whatever standing orders there are
+			if call.repeats(before) {
+				return p
+			}
+			continue
 		case call.by.Page && d.isAbandoned(before, now):
 			continue // people look for their click at the top of the list of tasks
 		case !call.repeats(before):

@@ -138,7 +138,7 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		t.untouched, t.attempts = s.Effect == op.EffectNone, in.Op.Attempt
 		ranAsRequested := in.Request.State != "" && in.Op.Payload == in.Request.Made.DocumentSHA256
 		if t.untouched && ranAsRequested && !o.Intent.About().SubmittedByCaller { // which needs a new approval
-			t.approved = doc.ExpiresAt
+			t.approved, t.expected, t.mismatched = doc.ExpiresAt, new(doc.Expect), isMismatch(in.Op.Failed)
 		}
 	case t.untried:
 		t.end(s.Why, at)

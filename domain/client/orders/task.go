@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -45,6 +46,9 @@ type Task struct {
 	untouched bool
 	approved  time.Time
 	attempts  int
+	// expected is the target of that approval. mismatched: the last attempt has found another one.
+	expected   *signedop.Expect
+	mismatched bool
 	// awaitsCall: people have approved a host-call, which its client must repeat.
 	awaitsCall bool
 	// recycled: it has ended with its guest in the recycle bin.
