@@ -3,7 +3,6 @@ package notice
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -78,22 +77,14 @@ func titleWarning(c op.Class, p op.Plan) string {
 
 // backupWarning warns if a guest would be lost without a good backup.
 func backupWarning(p op.Plan) string {
-	var newest *op.PlanItem
-	unsure := slices.ContainsFunc(p.Unknown, op.PlanGap.AboutBackups)
-	for _, item := range p.Remains {
-		switch {
-		case item.Kind != op.PlanBackup:
-		case item.OwnerUnknown():
-			unsure = true
-		case newest == nil || item.Time > newest.Time:
-			newest = &item
-		}
-	}
+	newest, unsure := p.NewestBackup()
 	switch {
 	case newest == nil && unsure:
 		return "There may be no backup."
 	case newest == nil:
 		return "No backup."
+	case newest.Damaged():
+		return "The backup is damaged."
 	case newest.Incomplete():
 		return "The backup is incomplete."
 	}

@@ -46,6 +46,7 @@ func TestNoticesReadLikeMessages(t *testing.T) {
 			"eve clicked Remove in Proxmox VE", backup("WITHOUT scsi1"),
 			"NO RECYCLE BIN: Destroy web-1? The backup is incomplete. ben says: “eve clicked",
 		},
+		{"old", backup(op.NoteDamaged), "NO RECYCLE BIN: Destroy web-1? The backup is damaged. ben says: “old”"},
 		{"old", backup("can't tell whose it is: timeout"), "NO RECYCLE BIN: Destroy web-1? There may be no backup. ben says: “old”"},
 		{
 			"old",

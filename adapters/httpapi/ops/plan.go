@@ -152,7 +152,7 @@ type PlanItem struct {
 	Made         time.Time `json:"made,omitzero" doc:"For snapshots and backups: the creation time, by the host's clock. For content: changes since this time are lost."`
 	Note         string    `json:"note,omitempty" doc:"Details, for people."`
 	Users        []string  `json:"users,omitempty" nullable:"false" doc:"Other objects that refer to this one."`
-	Verification string    `json:"verification,omitempty" enum:"ok,failed,unknown" doc:"For backups: the result of the last verification by Proxmox Backup Server, or unknown. The result can change, so requests omit it; get the plan for the backup's deletion instead."`
+	Verification string    `json:"verification,omitempty" enum:"ok,failed,unknown" doc:"For backups: the result of the last verification by Proxmox Backup Server, or unknown. The result can change, so requests only record a failure; get the plan for the backup's deletion instead."`
 
 	NotRestored *NotRestored `json:"not_restored,omitempty" doc:"For volumes: the backup that is restored lacks it."`
 }
@@ -191,8 +191,10 @@ func planItems(items []op.PlanItem) []PlanItem {
 		v.NotRestored = (*NotRestored)(i.NotRestored)
 		if i.Kind == op.PlanBackup || i.Kind == op.PlanOtherBackup {
 			v.Verification = "unknown"
-			if i.Verification == "ok" || i.Verification == "failed" {
-				v.Verification = i.Verification
+			if i.Damaged() {
+				v.Verification = "failed"
+			} else if i.Verification == "ok" {
+				v.Verification = "ok"
 			}
 		}
 		if i.Time != 0 {

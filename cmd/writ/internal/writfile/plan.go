@@ -3,7 +3,6 @@ package writfile
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -101,25 +100,18 @@ func PlanGaps(w io.Writer, gaps []op.PlanGap) {
 	PlanTexts(w, "Could not be read:", texts)
 }
 
-// PlanBackups warns if no backup of a lost guest was found, or if its backups are unknown.
+// PlanBackups warns if no backup of a lost guest was found, or if its backups are unknown or damaged.
 func PlanBackups(w io.Writer, p op.Plan) {
 	losesGuest := p.Class == op.GuestDestroy || p.Class == op.RestoreOverwrite
 	if len(p.TakesAway) == 0 || !losesGuest {
 		return
 	}
-	unknown := slices.ContainsFunc(p.Unknown, op.PlanGap.AboutBackups)
-	for _, i := range p.Remains {
-		switch {
-		case i.Kind != op.PlanBackup:
-		case i.OwnerUnknown():
-			unknown = true
-		default:
-			return
-		}
-	}
-	if unknown {
+	switch newest, unsure := p.NewestBackup(); {
+	case newest == nil && unsure:
 		fmt.Fprint(w, "\n  It is unknown whether the guest has a backup.\n")
-		return
+	case newest == nil:
+		fmt.Fprint(w, "\n  No backup of the guest was seen.\n")
+	case newest.Damaged() && p.Class == op.GuestDestroy: // a restore has its own warning
+		fmt.Fprint(w, "\n  WARNING: The newest backup is damaged. Its last verification failed.\n")
 	}
-	fmt.Fprint(w, "\n  No backup of the guest was seen.\n")
 }

@@ -28,6 +28,8 @@ type review struct {
 	lost op.Plan
 	// differs says why lost isn't the list that the request is bound to, or is empty.
 	differs string
+	// hasFreshBackups: the plan's backups were just read, and aren't those on record.
+	hasFreshBackups bool
 }
 
 func readReview(ctx context.Context, c *apiclient.Client, n op.Nonce) (*review, error) {
@@ -133,9 +135,7 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	}
 
 	fmt.Fprint(w, "\nThe service also says the following. No signature covers it:\n\n")
-	if backup := backupText(plan); backup != "" {
-		fmt.Fprintf(w, "  backup    %s\n", backup)
-	}
+	v.printBackups(w, plan, now)
 	if v.order.SetAside != "" && len(v.lost.TakesAway) > 0 {
 		fmt.Fprintf(w, "  in all    %s, as it is now\n", lostTotal(v.lost.TakesAway))
 	}
@@ -221,6 +221,9 @@ func notesOf(p op.Plan) (notable, usual []string) {
 
 // backupText describes the backup that is restored, or else the guest's newest one. It is empty if there is none.
 func backupText(p op.Plan) string {
+	if p.Class == op.RestoreOverwrite && !slices.ContainsFunc(p.Remains, op.PlanItem.IsRestored) {
+		return "MISSING: the one to restore wasn't found"
+	}
 	backups := slices.DeleteFunc(slices.Clone(p.Remains), func(i op.PlanItem) bool { return i.Kind != op.PlanBackup })
 	if at := slices.IndexFunc(backups, op.PlanItem.IsRestored); at >= 0 {
 		backups = backups[at : at+1]
@@ -233,7 +236,7 @@ func backupText(p op.Plan) string {
 	made := "made " + console.Time(time.Unix(backup.Time, 0))
 	_, lacks, incomplete := strings.Cut(backup.Note, op.NoteWithout)
 	switch {
-	case backup.Verification == "failed":
+	case backup.Damaged():
 		return "DAMAGED, " + made
 	case incomplete:
 		lacks, _, _ = strings.Cut(lacks, ";")

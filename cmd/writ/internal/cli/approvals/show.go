@@ -28,6 +28,7 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 				return err
 			}
 			return a.Show(v.said, func(w io.Writer) {
+				v.refreshBackups(ctx, c)
 				v.print(w, a.Now())
 				if !v.said.IsWaiting() {
 					fmt.Fprintln(w)

@@ -33,6 +33,9 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 		if err != nil {
 			return nil, err
 		}
+		if len(nonces) == 1 { // for a batch, plans would cost the host too many reads
+			v.refreshBackups(ctx, c)
+		}
 		add(v)
 		if v.order.After == "" || !v.said.IsOpen() {
 			continue
