@@ -23,6 +23,7 @@ const (
 	NotReady    Kind = "not-ready"   // another check of readiness fails
 	Standby     Kind = "standby"     // another instance leads
 	Outcome     Kind = "outcome"     // of an op is unknown
+	Damaged     Kind = "damaged"     // an op has failed half-way
 	Bypassed    Kind = "bypassed"    // something was destroyed without an op
 	Certificate Kind = "certificate" // of the service or a node expires
 	Approvers   Kind = "approvers"   // can't approve
@@ -48,8 +49,8 @@ const (
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
 	return []Kind{
-		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Bypassed, Certificate, Approvers, Policy, Notices, Background,
-		Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds, Rehearsal, Standby,
+		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Damaged, Bypassed, Certificate, Approvers, Policy, Notices,
+		Background, Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds, Rehearsal, Standby,
 	}
 }
 
@@ -125,6 +126,7 @@ type Entry struct {
 
 	unread       bool     // it stands for a source that has failed
 	orders       []string // the nonces of an overdue entry
+	damagedGuest int      // the VMID whose damage it reports
 	onlyExplains bool     // it is no problem by itself
 }
 
@@ -185,6 +187,7 @@ func Collect(ctx context.Context, sources []Source) []Entry {
 	if !slices.ContainsFunc(all, func(e Entry) bool { return !e.onlyExplains && e.Kind.Level() != Suggestion }) {
 		all = slices.DeleteFunc(all, func(e Entry) bool { return e.onlyExplains })
 	}
+	all = withoutRepeatedDamage(all)
 	kinds := Kinds()
 	slices.SortStableFunc(all, func(a, b Entry) int {
 		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))

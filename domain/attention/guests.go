@@ -35,6 +35,7 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 			e.Text = name + " is stranded in the recycle bin"
 			e.Remedy = "Keep it, or request it again"
 			if s.Damage != nil {
+				e.damagedGuest = g.Guest.VMID
 				e.Text += ". Its destroy has failed, and it may have lost disks or snapshots"
 				e.Remedy = "See writ bin for the details. Then keep it, or request it again"
 			}

@@ -38,6 +38,10 @@ func OfUnchecked(ops int) []Entry {
 func OfCorruptOp(o Op) Entry {
 	e := OfUnknownOutcome(o)
 	e.View, e.Notify = "record", WhenFirstSeen
+	e.Text, e.Remedy = fmt.Sprintf("Operation %.8s has an unreadable record", cmp.Or(o.Nonce, "(no id)")), runAudit
+	if o.Class != "" {
+		e.Text += fmt.Sprintf(", so the outcome of %s of %s is unknown", o.Class, o.Target)
+	}
 	return e
 }
 

@@ -260,8 +260,16 @@ func whatToCheck(o *op.Op) []string {
 	return steps
 }
 
-// identity lists the attributes that identify a guest.
+// identity lists the attributes that identify a target.
 func identity(seen op.Observed) string {
+	switch {
+	case seen.Pool != nil:
+		return "on " + strings.Join(seen.Pool.Members, ", ")
+	case seen.Disk != nil:
+		return fmt.Sprintf("serial number or WWN %s, %d bytes", cmp.Or(seen.Disk.Serial, seen.Disk.WWN), seen.Disk.Size)
+	case seen.Volume != nil:
+		return fmt.Sprintf("%d bytes", seen.Volume.Size)
+	}
 	var parts []string
 	for _, p := range []struct{ name, value string }{
 		{"name", seen.Name},

@@ -84,12 +84,8 @@ func recoveryEntries(queue ops.Recovery) (all []attention.Entry) {
 	return append(all, attention.OfFailedBypasses(failed)...)
 }
 
-// targetName names a target as people do, such as web-1 (100).
 func targetName(t ops.Target, name string) string {
-	if t.Guest != nil {
-		return attention.GuestName(name, t.Guest.VMID)
-	}
-	return cmp.Or(t.Volume, "a target on node "+t.Node)
+	return attention.TargetName(ops.IntentBody{Target: ops.TargetBody(t)}.Op().Target, name)
 }
 
 func (l look) standingOrders(ctx context.Context) ([]attention.Entry, error) {

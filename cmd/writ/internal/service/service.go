@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -98,6 +99,7 @@ type Service struct {
 	engineStopped    chan struct{} // closed once the engine has drained
 
 	protectionCheckedAt atomic.Pointer[time.Time] // see look.unprotected
+	restoredAfter       sync.Map                  // the nonces of failed ops; see look.isRestored
 }
 
 // parts lists the whole running program. The parts start in this order, and stop in reverse: see [sequence.stop].
