@@ -33,6 +33,7 @@ func (v *review) refreshBackups(ctx context.Context, c *apiclient.Client) {
 	isBackup := func(i op.PlanItem) bool { return i.Kind == op.PlanBackup || i.Kind == op.PlanOtherBackup }
 	plan.Remains = replaceMatching(plan.Remains, fresh.Remains, isBackup)
 	plan.Unknown = replaceMatching(plan.Unknown, fresh.Unknown, op.PlanGap.AboutBackups)
+	plan.Sort()
 	v.said.Plan, v.hasFreshBackups = new(ops.PlanOf(plan)), true
 }
 
