@@ -83,6 +83,7 @@ test('what becomes of an operation', () => {
   assert.equal(whyText({ ...blocked, name: 'web-3', detail: 'expect.smbios_uuid: signed for "a", the host has "b"' }), 'The request was for an earlier web-3, which had this number before.');
   // The same machine, and another name.
   assert.equal(whyText({ ...blocked, detail: 'expect.name: signed for "a", the host has "b"' }), 'It had changed since people approved it. Nothing was done.');
+  assert.equal(whyText({ state: 'succeeded', status: { why: 'the host did not restore lxc.cap.drop' } }), 'The host did not restore lxc.cap.drop.');
 });
 
 test('changes that passed the gateway', () => {
