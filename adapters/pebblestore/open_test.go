@@ -161,6 +161,7 @@ func TestOpenAcceptsCompatibleNewerFormat(t *testing.T) {
 func TestOpenRejectsLedgerOfAnotherProcess(t *testing.T) {
 	if dir := os.Getenv("PEBBLESTORE_TEST_HOLD"); dir != "" {
 		s, err := pebblestore.Open(dir, pebblestore.Options{})
+		_, _ = os.ReadFile(filepath.Join(dir, "LOCK")) // as a copy of the folder does; it ends a POSIX lock
 		fmt.Println("held", err)
 		_, _ = io.Copy(io.Discard, os.Stdin) // until it is killed
 		if err == nil {
