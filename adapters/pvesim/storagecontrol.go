@@ -1,6 +1,7 @@
 package pvesim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -72,12 +73,14 @@ func (s *Sim) AddVolume(v Volume) error {
 	if st == nil || n == nil {
 		return fmt.Errorf("add volume %s on %s: no such storage or node", v.VolID, v.Node)
 	}
-	if _, bad := st.Parse(storage.NameOf(v.VolID)); bad != "" {
+	name, bad := st.Parse(storage.NameOf(v.VolID))
+	if bad != "" {
 		return fmt.Errorf("add volume %s: a storage of type %s lists none of that name: %s", v.VolID, st.Type, bad)
 	}
 	if v.Verification != "" && st.Type != "pbs" {
 		return fmt.Errorf("add volume %s: only a backup server verifies backups", v.VolID)
 	}
+	v.VMID = cmp.Or(v.VMID, name.Owner)
 	s.storages.PutVolume(st, n, v)
 	return nil
 }
