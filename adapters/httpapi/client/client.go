@@ -3,6 +3,8 @@
 //
 // If the service rejects a call, the error wraps a [*route.Problem], whose Reason is stable. After status 503 or any other kind of
 // error, a change may still have been made. The client never repeats a change, and each method says whether the caller may.
+//
+// The client reads keys of up to 64 KiB, writs of 256 KiB, and answers of 16 MiB.
 package client
 
 import (

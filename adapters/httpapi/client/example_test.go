@@ -58,6 +58,7 @@ func ExampleClient_Keep() {
 }
 
 // A subscriber saves its state together with the cursor. It can then stop anywhere, even in the middle of an op.
+// It can't use op.Fold, which needs the op's whole stream.
 func ExampleClient_Events_resume() {
 	defer serve("web-1.writ")() // in production, use writ serve and writ submit
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
@@ -9,23 +10,25 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // ReadKey reads a private key that has no passphrase. A key from writ keygen or ssh-keygen signs in SSH's format. A key from
 // openssl genpkey -algorithm ed25519 signs in the raw format. For a key in an SSH agent, use [signedop.NewSSHSigner].
 func ReadKey(path string) (signedop.Signer, error) {
-	text, err := readKeyFile(path)
+	pem, err := readKeyFile(path)
 	if err != nil {
 		return nil, err
 	}
-	key, err := ssh.ParseRawPrivateKey(textfile.FirstPEM(text))
+	key, err := ssh.ParseRawPrivateKey(textfile.FirstPEM(pem))
 	if err != nil {
 		return nil, fmt.Errorf("read key %s: %w; it must be a private key without a passphrase", path, err)
 	}
@@ -52,16 +55,18 @@ func readKeyFile(path string) ([]byte, error) {
 	if len(data) > textfile.MaxKey {
 		return nil, fmt.Errorf("read key %s: more than %d bytes, this can't be the right file", path, textfile.MaxKey)
 	}
-	text, err := textfile.DecodePlain(data)
+	pem, err := textfile.DecodePlain(data)
 	if err != nil {
 		return nil, fmt.Errorf("read key %s: %w", path, err)
 	}
-	return text, nil
+	return pem, nil
 }
 
 // Sign approves a request that [Client.Request] has made. A signature authorizes whatever the service has written into the document.
 // So Sign first checks that the document has the class, target, parameters and guest of want. With [Request.ShutDown], it also checks
 // and approves the guest's shutdown. If either document differs, it signs neither. It is safe to repeat.
+//
+// With [Request.In], the document must wait that long from made.MadeAt, with a tolerance of one minute.
 func (c *Client) Sign(ctx context.Context, made *requests.OpRequest, want Request, key signedop.Signer) (*requests.OpRequest, error) {
 	unsigned, doc, err := want.check(made)
 	if err != nil {
@@ -127,7 +132,23 @@ func (r Request) check(made *requests.OpRequest) (unsigned []byte, doc signedop.
 	if field := r.differsFrom(doc); field != "" {
 		return nil, doc, errDiffers(field)
 	}
-	return unsigned, doc, nil
+	return unsigned, doc, r.checkWait(doc, cmp.Or(made.MadeAt, time.Now()))
+}
+
+// checkWait rejects a document that would run sooner than r asks. The service drafts the document shortly before it records the request.
+func (r Request) checkWait(doc signedop.Document, madeAt time.Time) error {
+	if r.In == "" {
+		return nil
+	}
+	wait, err := text.ParseDuration(r.In)
+	if err != nil {
+		return fmt.Errorf("in: %w", err)
+	}
+	if doc.NotBefore.Before(madeAt.Add(wait - time.Minute)) {
+		return fmt.Errorf("in: the service's document can run at %s, which is less than %s after the request, so nothing was signed",
+			doc.NotBefore.Format(time.RFC3339), r.In)
+	}
+	return nil
 }
 
 func errDiffers(field string) error {

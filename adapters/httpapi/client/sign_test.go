@@ -63,6 +63,21 @@ func TestSignChecksAndApprovesShutdown(t *testing.T) {
 	}
 }
 
+func TestSignRejectsShorterWait(t *testing.T) {
+	site, c := newService(t)
+	removal := client.Removal("qemu", 100, "web-1", "retired")
+	removal.In = "1h"
+	made := must(c.Request(t.Context(), removal))
+	made.MadeAt = made.NotBefore.Add(-2 * time.Hour) // the wait counts from the request, not from the signature
+	made.NotBefore = made.NotBefore.AddDate(1, 0, 0) // only the document counts
+	for in, signs := range map[string]bool{"14d": false, "122m": false, "soon": false, "121m": true, "1h": true, "": true} {
+		removal.In = in
+		if _, err := c.Sign(t.Context(), made, removal, site.Key); (err == nil) != signs || (!signs && !strings.HasPrefix(err.Error(), "in: ")) {
+			t.Errorf("in %q: got %v, want a signature: %v", in, err, signs)
+		}
+	}
+}
+
 func TestSignWritOnlySignsForNamedGuest(t *testing.T) {
 	site, c := newService(t)
 	for want, change := range map[string]func(*client.Request){
