@@ -185,7 +185,7 @@ func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, er
 //
 // Following Next to the end returns each op that matched all the time exactly once, and
 // none twice. An op that starts or stops matching meanwhile may be missing. One that
-// begins meanwhile isn't listed.
+// begins meanwhile isn't listed. An op begins anew when a later attempt takes effect.
 //
 // List rejects a cursor of another format with a *ForeignCursorError.
 func (o *Ops) List(ctx context.Context, q Query) (page Page, err error) {
@@ -216,6 +216,9 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 	at, end := q.bounds()
 	if q.OpID != "" {
 		found, ok, err := view.Get(ctx, opIDKey(q.OpID))
+		if err == nil && ok {
+			found, ok, err = view.Get(ctx, string(found))
+		}
 		if err != nil || !ok || sortKey(found) < at {
 			return Page{}, err
 		}

@@ -36,9 +36,9 @@ type row struct {
 	Nonce string `json:"nonce,omitempty"`
 	// Stream is a stream's name that holds no nonce; in base64, as it may not be text.
 	Stream []byte `json:"stream,omitempty"`
-	// Began is the time in the first event, or when the store recorded it if that can't
-	// be decoded.
+	// Began is Op.Began. Retried is when the newest attempt began, unless that is the first.
 	Began    time.Time           `json:"began"`
+	Retried  time.Time           `json:"retried,omitzero"`
 	Position eventstore.Position `json:"position"` // of the newest event
 
 	Class   op.Class       `json:"class,omitempty"`
@@ -93,9 +93,15 @@ func (r *row) follow(rec projections.Event) {
 	if r.Next == 1 {
 		r.Began = h.At
 	}
+	if r.State == op.StateSucceeded || r.State == op.StateFailed {
+		r.Began = cmp.Or(r.Retried, r.Began) // people look for a loss at the time when it happened
+	}
 	r.Class, r.Target = h.Class, h.Target
 	switch e := e.(type) {
 	case *op.Started:
+		if h.Attempt > 1 {
+			r.Retried = h.At
+		}
 		r.Name = e.Facts.Name
 		// A new attempt: the stream has the details of the previous one.
 		r.Node = ""
@@ -247,8 +253,8 @@ func (r *row) parse(data []byte) error {
 	return nil
 }
 
-// A sortKey orders ops, newest first: the time when the op began and the position of its
-// first event, both inverted, in 16 bytes. It never changes.
+// A sortKey orders ops, newest first: the time when the op began and the position of the
+// event that set this time, both inverted, in 16 bytes.
 type sortKey string
 
 const sortKeyBytes = 16
@@ -273,8 +279,8 @@ func nanos(t time.Time) uint64 {
 	return uint64(t.UnixNano())
 }
 
-// Keys: an op's row is stored under its sort key, which can be looked up by nonce, and
-// by the id of any attempt. A guest's number leads to the sort keys of its ops, with their
+// Keys: an op's row is stored under its sort key, which can be looked up by nonce. The id
+// of any attempt leads to the nonce's key. A guest's number leads to the sort keys of its ops, with their
 // ids if they have begun. The few ops that have not ended have their rows twice, as they
 // are asked for most.
 const (

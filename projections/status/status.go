@@ -5,8 +5,8 @@
 // lags behind the ledger, and each answer says how far. Code that acts on an op reads
 // the op's own stream.
 //
-// Each op has one row. Its key is when the op began, which never changes, so a key can
-// serve as a cursor. A filter scans the rows, or those of one guest.
+// Each op has one row. Its key is when the op began, and serves as a cursor. It only changes if a later
+// attempt takes effect. A filter scans the rows, or those of one guest.
 package status
 
 import (
@@ -78,7 +78,7 @@ type Op struct {
 	Attempt int    // the number of attempts
 	// Began is when the first event happened, Since when the op entered its state, both
 	// as recorded in the events. If the first event can't be decoded, Began is when the
-	// store recorded it, and Since is zero.
+	// store recorded it, and Since is zero. Once a later attempt has ended with an effect, Began is that attempt's start.
 	Began, Since time.Time
 	// Position refers to the newest event or, in a corrupt stream, to the first bad one.
 	Position eventstore.Position
@@ -120,7 +120,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 16
+const format = 17
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -163,7 +163,12 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 			return err
 		}
 	}
+	began := r.Began
 	r.follow(e)
+	moved := known && !r.Began.Equal(began)
+	if moved {
+		unlist(view, &r, string(at))
+	}
 	if !known && r.State == op.StateVoided {
 		document, found, err := view.Get(ctx, asked+r.Nonce)
 		if err != nil {
@@ -182,6 +187,8 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		if err := r.takeCall(ctx, view); err != nil {
 			return err
 		}
+	}
+	if !known || moved {
 		at = []byte(sortKeyOf(r.Began, e.Position))
 		view.Set(nonceKey, at)
 	}
@@ -192,7 +199,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		view.Delete(unended + string(at))
 	}
 	if r.OpID != "" {
-		view.Set(opIDKey(r.OpID), at)
+		view.Set(opIDKey(r.OpID), []byte(nonceKey))
 	}
 	if g := r.Target.Guest; g != nil {
 		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
@@ -201,6 +208,15 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	indexKeep(view, &r, at)
 	indexLeftovers(view, &r, e)
 	return nil
+}
+
+// unlist removes a row from its old place in all lists.
+func unlist(view *projections.Changes, r *row, at string) {
+	view.Delete(rows + at)
+	view.Delete(unended + at)
+	if g := r.Target.Guest; g != nil {
+		view.Delete(guestKey(g.VMID) + at)
+	}
 }
 
 func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {

@@ -215,6 +215,28 @@ func TestPagingWhileOpsChange(t *testing.T) {
 	}
 }
 
+func TestOpIsListedAtTheAttemptThatTookEffect(t *testing.T) {
+	s := newSite(t)
+	story, later := s.story(1), viewtest.Start.Add(time.Hour)
+	story.Started()
+	s.reach(story.Failed(op.KindPrecondition, op.EffectNone))
+	first := story.Op.OpID
+	story.At(later).Started()
+	story.Launching()
+	s.reach(story.Running("UPID:x"))
+	s.reach(story.Succeeded())
+	for _, q := range []status.Query{{}, {From: later}, {VMID: 105}, {OpID: first}, {OpID: story.Op.OpID}} {
+		if got := s.all(q); len(got) != 1 || !got[0].Began.Equal(later) {
+			t.Errorf("%+v: got %+v, want one op at %s", q, got, later)
+		}
+	}
+	for _, q := range []status.Query{{Until: later}, {States: status.InFlight()}} {
+		if got := s.all(q); len(got) != 0 {
+			t.Errorf("%+v: got %+v, want none", q, got)
+		}
+	}
+}
+
 func TestCursors(t *testing.T) {
 	s := newSite(t)
 	for n := range uint64(3) {
