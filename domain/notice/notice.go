@@ -70,6 +70,8 @@ type Notice struct {
 	alsoFor Kind
 	// repeats is the id of a notice that says the same. People who got that one don't get this one.
 	repeats string
+	// failedBefore: the previous attempt of its op failed in the same way, so only programs get it.
+	failedBefore bool
 	// ofWait: it describes the present state of a waiting guest, so it is wrong once the guest has left.
 	ofWait bool
 	// isPast: people can't approve its request any more.
@@ -131,7 +133,7 @@ func (r Recipient) wants(n Notice) bool {
 	}
 	repeats := n.coveredBy != "" && !r.Program && r.gets(n.coveredBy)
 	chosen := r.gets(n.Kind) || (!r.Program && slices.Contains(r.Kinds, n.alsoFor))
-	if !chosen || repeats {
+	if !chosen || repeats || (n.failedBefore && !r.Program) {
 		return false
 	}
 	if len(r.People) == 0 || n.people == nil {

@@ -35,6 +35,9 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 			return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
 		}
 		doc := f.DocumentOf(ctx, op.HeaderOf(event).Nonce)
+		if failure, ok := event.(*op.Failed); ok {
+			return notice.AfterFailure(notice.OfOp(event, doc), failure, f.failureBefore(ctx, e)), nil
+		}
 		return notice.UnderUndo(notice.OfOp(event, doc), undoOf(ctx, f.StandingOrders, doc.StandingOrder)), nil
 	}
 	if e.Type == hostversion.TypeSeen {
@@ -71,6 +74,23 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		return f.noticeOfRequest(ctx, n, notice.OfExpiry)
 	}
 	return nil, nil //nolint:nilnil // no notification
+}
+
+// failureBefore returns the failure of an op's previous attempt. It is nil if that can't be read, so that people are notified in doubt.
+func (f Ledger) failureBefore(ctx context.Context, e eventstore.Recorded) (previous *op.Failed) {
+	const window = 16 // more events than an attempt has; the whole stream can have thousands
+	for rec, err := range f.Store.ReadStream(ctx, e.Stream, e.Revision-min(e.Revision, window)) {
+		switch {
+		case err != nil:
+			return nil
+		case rec.Revision == e.Revision:
+			return previous
+		case rec.Type == op.TypeFailed:
+			event, _ := op.Decode(rec.Type, rec.Data)
+			previous, _ = event.(*op.Failed)
+		}
+	}
+	return nil
 }
 
 // StepOf is notice.Config.MakeStep.
