@@ -28,7 +28,8 @@ type JobResult struct {
 	// Err is nil only with Executed or AlreadyApplied. It wraps the executor's error, [ErrNoExecutor], [ErrUnknown] and the context's error,
 	// where they apply. Its text never contains the token.
 	Err error
-	// Answer has the details, such as the op's nonce, its task, and the effect of a failure.
+	// Answer has the details, such as the op's nonce, its task, and the effect of a failure. If a failure has spent the writ, every
+	// later refusal has it in Answer.Failure. Such a refusal is final, and never wraps [ErrUnknown].
 	Answer job.Answer
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
@@ -23,9 +24,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/exampletb"
@@ -100,6 +103,20 @@ func (s *site) ledgerID() eventstore.LedgerID {
 
 func (s *site) useDatabase(connection, instance string) {
 	s.configure("{embedded: {path: ledger}}", fmt.Sprintf("{eventstoredb: {connection: %q}}\ninstance: %s", connection, instance))
+}
+
+// watchLedger moves the ledger into a database that the test can read. appended, if set, gets the type of each new event.
+func (s *site) watchLedger(appended func(eventType string)) eventstore.Store {
+	s.useDatabase(bubbletest.ShareDatabase(s.t, s.ledgerID()), "a")
+	store := storetest.NewMemory(s.ledgerID())
+	ledger.OpenDatabase = func(context.Context, esdb.Options) (ledger.Database, error) { // until the bubble ends
+		connection := storetest.NewFaulty(store)
+		if appended != nil {
+			connection.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) { appended(c.Events[0].Type) }
+		}
+		return bubbletest.Database{Faulty: connection}, nil
+	}
+	return store
 }
 
 func (s *site) configure(old, with string) { s.edit("writ.yaml", old, with) }

@@ -121,7 +121,7 @@ type Answer struct {
 	Attempt int
 	State   op.State // zero if the op was not read
 	UPID    string
-	Failure *op.Failed // of Failed
+	Failure *op.Failed // of Failed, or the one that has spent a refused writ
 	Since   time.Time  // when the op entered its state
 	// LeftBehind are volumes that should have been removed. Set for Succeeded and AlreadyApplied.
 	LeftBehind []string
@@ -135,9 +135,9 @@ type Answer struct {
 	Uncertain bool
 }
 
-// IsUnknown reports whether the answer leaves open what the op has done to the host, or will do.
+// IsUnknown reports whether the answer leaves open what the op has done to the host, or will do. A refusal is final, so it never does.
 func (a Answer) IsUnknown() bool {
-	if a.Failure != nil {
+	if a.Failure != nil && a.Outcome != RefusedByGate {
 		return a.Failure.Effect == op.EffectUnknown
 	}
 	return a.Uncertain || a.Outcome == InFlight || a.Outcome == Indeterminate || a.Outcome == Corrupt
