@@ -197,12 +197,7 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 // launch sends the request. The outcome of a canceled request is unknown, so only the adapter's own timeout and the end of
 // Stop's grace end it early.
 func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
-	// The host may have dropped this op's credential (recovery_tokens.go). This check comes first, because a comparison suspends
-	// launching before it counts as done.
-	if c.FromBin && !e.detector.ComparedWithHost(comparedWithin) {
-		return job.LaunchDone{NotSent: "the host has not confirmed lately that this ledger is the newest copy"}
-	}
-	if why := e.elector.ObstacleToSending(c.Epoch); why.Exists() {
+	if why := e.obstacleToLaunch(c); why.Exists() {
 		return job.LaunchDone{NotSent: why.String()}
 	}
 	x := e.cfg.Executors[c.Announced.Class]
@@ -210,9 +205,15 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 		return job.LaunchDone{Err: host.Definite(host.ErrClassNotSupported)}
 	}
 	ctx, launched := e.withLastLook(l.traceContext(e.running), l), make(chan job.LaunchDone, 1)
+	announced := *l.job // a copy, because the job moves on if the engine is killed
 	go func() {
-		upid, err := x.Launch(ctx, c.Attempt, c.Announced)
-		launched <- job.LaunchDone{UPID: upid, Err: err}
+		var done job.LaunchDone
+		c.Attempt.BeforeSend = func(ctx context.Context) (err error) {
+			done.NodeTime, err = e.recheck(ctx, announced, c)
+			return err
+		}
+		done.UPID, done.Err = x.Launch(ctx, c.Attempt, c.Announced)
+		launched <- done
 	}()
 	select {
 	case done := <-launched:
@@ -226,6 +227,34 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 		// is ambiguous, so the op stays launching, and the next leader fences it before it draws any conclusion.
 		return job.LaunchDone{Err: errors.New("the service stopped before the host answered")}
 	}
+}
+
+func (e *Engine) obstacleToLaunch(c job.Launch) op.Obstacle {
+	// The host may have dropped this op's credential (recovery_tokens.go). This check comes first, because a comparison suspends
+	// launching before it counts as done.
+	if c.FromBin && !e.detector.ComparedWithHost(comparedWithin) {
+		return op.Because("the host has not confirmed lately that this ledger is the newest copy")
+	}
+	return e.elector.ObstacleToSending(c.Epoch)
+}
+
+// recheck repeats the checks before a launch if a delegate has let them go stale. It returns job.LaunchDone's NodeTime.
+func (e *Engine) recheck(ctx context.Context, announced job.Job, c job.Launch) (int64, error) {
+	if !announced.LookIsStale(e.detector.Now()) {
+		return 0, nil
+	}
+	l := newLiveJob(&announced)
+	nodeTime, err := job.Recheck(announced, e.detector.Now, func(cmd job.Command) job.Result {
+		res, _ := e.carryOut(ctx, l, cmd) // after a kill, the nil result ends the look
+		return res
+	})
+	if err != nil {
+		return 0, err
+	}
+	if why := e.obstacleToLaunch(c); why.Exists() { //nolint:contextcheck // it has its own timeout
+		return 0, &host.WithheldError{Why: why.String()}
+	}
+	return nodeTime, nil
 }
 
 func (e *Engine) reportLaunch(a host.Attempt) {

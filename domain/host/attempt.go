@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -39,6 +40,8 @@ type Attempt struct {
 	Caller Caller
 	// Delegate, if set, sends the announced request.
 	Delegate Delegate
+	// BeforeSend, if set, runs when the Delegate calls Handover.Send. After an error, nothing is sent. Launch waits for it to return.
+	BeforeSend func(context.Context) error
 	// Sender is only used without a Delegate.
 	Sender Sender
 }

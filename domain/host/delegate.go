@@ -24,6 +24,14 @@ type Handover struct {
 	Send func(ctx context.Context) (upid string, err error)
 }
 
+// A WithheldError means that the request was never offered to the host, because the Delegate or Attempt.BeforeSend held it back.
+type WithheldError struct {
+	Why     string
+	Failure *op.Failed // what to record; nil for a plain interruption
+}
+
+func (e *WithheldError) Error() string { return e.Why }
+
 // Redact removes the secret from a text.
 func (h Handover) Redact(text string) string {
 	if h.Secret == "" {

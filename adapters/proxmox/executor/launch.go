@@ -83,22 +83,42 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 		log.Warn("launch was not prepared, the request was not sent", "definite", host.IsDefinite(err), "err", err)
 		return "", fmt.Errorf("prepare the launch: %w", err)
 	}
-	if inBin(t) {
-		if err := h.openBin(ctx, t, p); err != nil {
-			return "", err
+	return x.openAndSend(ctx, a, t, as, p, log)
+}
+
+// openAndSend takes the steps that must come right before the request, and sends it.
+func (x *executor) openAndSend(
+	ctx context.Context, a host.Attempt, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger,
+) (upid string, err error) {
+	var isOpen bool
+	var unready error
+	to := delegation{delegate: delegateOf(a), check: a.BeforeSend}
+	to.prepare = func(ctx context.Context) error {
+		if inBin(t) {
+			if unready = x.host.openBin(ctx, t, p); unready != nil {
+				return unready
+			}
+			isOpen = true
 		}
+		if unready = x.host.stayedOff(ctx, a, t); unready != nil && p != nil {
+			p.discard(ctx)
+		}
+		return unready
 	}
-	var upid string
-	err = h.stayedOff(ctx, a, t)
+	// A guest in the recycle bin stays protected while a delegate is working. Only Send can destroy it, and Send prepares for itself.
+	if to.delegate == nil || !inBin(t) {
+		err = to.prepare(ctx)
+	}
 	if err == nil {
-		upid, err = x.send(ctx, delegateOf(a), t, as, p, log)
-	} else if p != nil {
-		p.discard(ctx)
+		upid, err = x.send(ctx, to, t, as, p, log)
 	}
-	if inBin(t) && host.IsDefinite(err) {
-		h.closeBin(ctx, t, log)
+	if !host.IsDefinite(err) {
+		return upid, err
 	}
-	return upid, err
+	if isOpen { // otherwise people may have removed the protection to keep the guest
+		x.host.closeBin(ctx, t, log)
+	}
+	return "", cmp.Or(unready, err) // unready says whether the guest gets another attempt
 }
 
 // stayedOff returns an error if a guest was started that had to stay off until its destroy. The host doesn't destroy a running
@@ -120,7 +140,7 @@ func (h *Launcher) stayedOff(ctx context.Context, a host.Attempt, t Attempt) err
 
 // send sends the announced request with a credential. p is its issuer, or nil for a shared token or root's ticket.
 func (x *executor) send(
-	ctx context.Context, to host.Delegate, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger,
+	ctx context.Context, to delegation, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger,
 ) (string, error) {
 	h := x.host
 	d := x.driver.On(t.Target)

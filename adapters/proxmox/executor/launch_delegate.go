@@ -6,11 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/host"
 )
+
+// A delegation is a program's delegate, with the steps that its Send takes before the request.
+type delegation struct {
+	delegate host.Delegate               // nil: writ sends the request itself
+	check    func(context.Context) error // see host.Attempt.BeforeSend
+	prepare  func(context.Context) error
+}
 
 func delegateOf(a host.Attempt) host.Delegate {
 	if a.Delegate != nil {
@@ -20,9 +26,9 @@ func delegateOf(a host.Attempt) host.Delegate {
 }
 
 // deliver sends a mutation, or hands it to a program's delegate. It returns the body of the host's answer.
-func (x *executor) deliver(ctx context.Context, to host.Delegate, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
+func (x *executor) deliver(ctx context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
 	at := x.host.At(t.Node)
-	if to == nil {
+	if to.delegate == nil {
 		return x.host.Send(ctx, at, m, as, x.host.Timeout)
 	}
 	if err := errors.Join(m.Check(), ctx.Err()); err != nil {
@@ -35,21 +41,28 @@ func (x *executor) deliver(ctx context.Context, to host.Delegate, t Attempt, m a
 	if !t.ByRoot && !inBin(t) && m.Request == announced {
 		h.Secret = string(as.Secret)
 	}
-	var once sync.Once
+	// The first receiver gets true, and the others wait until it closes the channel. Waiting in a sync.Once would stop a synctest clock.
+	turn := make(chan bool, 1)
+	turn <- true
 	var sent *ownReply
-	h.Send = func(caller context.Context) (upid string, err error) {
-		err = errors.New("the call was already sent, or its executor has returned")
-		once.Do(func() {
-			sent = x.sendForDelegate(ctx, caller, t, m, as)
-			upid, err = sent.upid, sent.reported
-		})
-		return upid, err
+	h.Send = func(caller context.Context) (string, error) {
+		if <-turn {
+			defer close(turn)
+			sent = x.sendForDelegate(ctx, caller, to, t, m, as)
+			return sent.upid, sent.reported
+		}
+		if sent != nil && sent.reported != nil {
+			return "", sent.reported // so a program that retries still returns the evidence
+		}
+		return "", errors.New("the call was already sent, or its executor has returned")
 	}
-	upid, err := callDelegate(ctx, to, h)
+	upid, err := callDelegate(ctx, to.delegate, h)
 	// The program may have left Send to another goroutine. This ends a running Send, waits for it, and disables a later one. Only then
 	// does sent show whether writ's client was used.
 	cancel()
-	once.Do(func() {})
+	if <-turn {
+		close(turn)
+	}
 
 	if sent != nil && sent.decides(upid, err) {
 		return sent.body, sent.err
@@ -57,8 +70,8 @@ func (x *executor) deliver(ctx context.Context, to host.Delegate, t Attempt, m a
 	// From here on, only text leaves this function, so that no error of the program can pass for a refusal by the host. The text goes into
 	// the log and the ledger.
 	switch {
-	case host.IsDefinite(err) && upid == "" && sent == nil:
-		return nil, api.NotSent(m, errors.New(h.Redact(err.Error())))
+	case host.IsDefinite(err) && upid == "" && (sent == nil || !sent.tried):
+		return nil, withheld(m, &host.WithheldError{Why: "the program's executor: " + h.Redact(err.Error())})
 	case err != nil:
 		return nil, errors.New("the program's executor: " + h.Redact(err.Error()))
 	case upid == "" && sent != nil:
@@ -69,10 +82,16 @@ func (x *executor) deliver(ctx context.Context, to host.Delegate, t Attempt, m a
 	return json.Marshal(map[string]string{"data": h.Redact(upid)})
 }
 
+// withheld is like api.NotSent, but keeps the type of its cause, which must not come from the program.
+func withheld(m api.Mutation, cause error) error {
+	return &api.RequestError{Method: m.Request.Method, Path: m.Request.Path, Err: cause}
+}
+
 // An ownReply is the result of a request that writ's own client has sent for a delegate.
 type ownReply struct {
-	body []byte
-	err  error
+	tried bool // false: Send has held the request back
+	body  []byte
+	err   error
 
 	// What the delegate was told.
 	upid     string
@@ -80,14 +99,15 @@ type ownReply struct {
 }
 
 // sendForDelegate ends with either context, so a program can't extend the launch's deadline.
-func (x *executor) sendForDelegate(ctx, caller context.Context, t Attempt, m api.Mutation, as *api.Credential) *ownReply {
+func (x *executor) sendForDelegate(ctx, caller context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) *ownReply {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(caller, cancel)()
 	r := new(ownReply)
 	if err := caller.Err(); err != nil {
-		r.err = api.NotSent(m, err)
-	} else {
+		r.err = withheld(m, &host.WithheldError{Why: "the program's executor: " + err.Error()})
+	} else if r.err = to.beforeSend(ctx, m); r.err == nil {
+		r.tried = true
 		r.body, r.err = x.host.Send(ctx, x.host.At(t.Node), m, as, x.host.Timeout)
 	}
 	r.reported = r.err
@@ -95,6 +115,18 @@ func (x *executor) sendForDelegate(ctx, caller context.Context, t Attempt, m api
 		r.upid, r.reported = readUPID(r.body, x.driver.On(t.Target).NothingToDo, t)
 	}
 	return r
+}
+
+func (d delegation) beforeSend(ctx context.Context, m api.Mutation) error {
+	if d.check != nil {
+		if err := d.check(ctx); err != nil {
+			return withheld(m, err)
+		}
+	}
+	if err := d.prepare(ctx); err != nil {
+		return api.NotSent(m, err)
+	}
+	return nil
 }
 
 // decides reports whether the reply is the launch's result, given what the delegate has returned. An accepted request stays accepted,

@@ -68,3 +68,27 @@ func TestEveryClassGoesThroughDelegate(t *testing.T) {
 		})
 	}
 }
+
+func TestDelegateThatContradictsSendProvesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		class   op.Class
+		stopped error
+		upid    string
+	}{
+		"another task":                         {op.GuestDestroy, nil, "UPID:pve1:00003D1E:00057E71:6B341C4C:qmdestroy:107:agent@pve!own:"},
+		"ignored error of a call without task": {op.GuestSetAside, errors.New("stopped"), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			o := r.Order(r.OneOf(c.class))
+			o.A.BeforeSend = func(context.Context) error { return c.stopped }
+			o.A.Delegate = func(ctx context.Context, h host.Handover) (string, error) {
+				_, _ = h.Send(ctx)
+				return c.upid, nil
+			}
+			if upid, err := o.Launch(t.Context()); err == nil || host.IsDefinite(err) {
+				t.Errorf("got %q and %v, want an ambiguous error", upid, err)
+			}
+		})
+	}
+}

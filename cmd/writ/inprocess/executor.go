@@ -14,8 +14,9 @@ import (
 // An Executor sends one call to Proxmox VE, with [Send] or with the program's own client. It returns the UPID of the host's task, or ""
 // if the call has no task. writ checks the target before, and follows the task and verifies the result afterwards.
 //
-// An Executor must send exactly this call with this token, immediately and only once: without a retry, a fallback or a redirect. It is
-// called at most once for an attempt, and concurrently for different ops. ctx has the deadline of a launch.
+// The program's own client must send exactly this call with this token, immediately and only once: without a retry, a fallback or a
+// redirect. An Executor is called at most once for an attempt, and concurrently for different ops. ctx has the deadline of a launch.
+// Its job holds the target's lock, so [Service.RunJob] rejects ctx for the same target.
 //
 // After an error, a panic or a timeout, the call may have reached the host, so recovery finds out what happened. The only exceptions
 // are [ErrNotSent], and a refusal that Send has seen.
@@ -48,6 +49,9 @@ type Call struct {
 
 // Send is writ's own [Executor], with the installation's certificates and timeouts. Pass it to [Service.RunJob], or call it from
 // your executor and return its results. If the host refuses the call, the op then fails at once, and the writ can run again.
+//
+// If writ's last look at the target is more than six seconds old, Send first repeats the checks. If one fails, Send returns an error,
+// and the attempt fails without an effect. Send neither renews the attempt's token nor extends the deadline.
 //
 // Send sends only the announced call, once, and only while the executor is running. You may wrap its error with %w.
 func Send(ctx context.Context, call Call) (upid string, err error) {

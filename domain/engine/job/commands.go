@@ -243,6 +243,8 @@ type (
 		UPID    string
 		Err     error
 		NotSent string
+		// NodeTime is when Recheck last looked at the target, by its node's clock; 0 if it didn't.
+		NodeTime int64
 	}
 	// TaskAsked has Err set if the host could not be asked. PrecedesEffect is the executor's answer for the
 	// exit status.
