@@ -24,9 +24,11 @@ const (
 )
 
 // RunJob checks that a writ orders what the program intends, lets exec send the call, and waits for the op's end. writ is the content
-// of a file from writ sign. With a writ, the intent may omit a guest's node. It is always safe to pass the same writ again.
+// of a file from writ sign. With a writ, a guest's node is ignored, because guests migrate. It is always safe to pass the same writ again.
 //
 // For a benign class, such as snapshot-create, writ is nil, and the policy needs a benign rule for [Caller]. Each such call is a new op.
+//
+// A destroy first reads every guest that may use its disks. Concurrent jobs share these reads, so run many at once rather than in a row.
 //
 // Pass [Send] to let writ send the call. If exec is nil, RunJob runs all checks, sends nothing, and reports [ErrNoExecutor].
 //
@@ -41,13 +43,18 @@ func (s *Service) RunJob(ctx context.Context, intent op.Intent, writ []byte, exe
 		if sub.Envelope, doc, err = readWrit(writ); err != nil {
 			return unreadable(err)
 		}
-		if intent.Target.Guest != nil && intent.Target.Node == "" {
+		if intent.Target.Guest != nil {
 			sub.Intent.Target.Node = doc.Target.Node // a VMID is unique in its cluster
 		}
 	}
 	// The engine calls the delegate only after the gate has verified this very envelope.
 	x := new(execution)
-	sub.Delegate = x.delegateTo(exec, sub.Intent.Clone(), doc)
+	sub.Delegate = x.delegateTo(s.markTarget(exec), sub.Intent.Clone(), doc)
+	if outer, ok := ctx.Value(heldTarget{s, intent.Target.Key()}).(context.Context); ok && outer.Err() == nil {
+		detail := fmt.Sprintf("an executor can't run a job on its own target, %s, because each would wait for the other; "+
+			"nothing was done, so run this job before the executor's job", sub.Intent.Target)
+		return x.result(job.Answer{Outcome: job.Conflict, Detail: detail}, sub.Intent, nil)
+	}
 	answer := notSubmitted(sub)
 	interrupted := s.whileOpen(ctx, func(ctx context.Context) error {
 		if ctx.Err() == nil {
@@ -59,6 +66,19 @@ func (s *Service) RunJob(ctx context.Context, intent op.Intent, writ []byte, exe
 		return ctx.Err()
 	})
 	return x.result(answer, sub.Intent, interrupted)
+}
+
+// A heldTarget is a key in an executor's context. Its value is that context, which ends when the executor returns.
+type heldTarget struct {
+	service *Service
+	key     string
+}
+
+// markTarget adds the job's target to the context of an executor.
+func (s *Service) markTarget(exec Executor) Executor {
+	return func(ctx context.Context, call Call) (string, error) {
+		return exec(context.WithValue(ctx, heldTarget{s, call.Intent.Target.Key()}, ctx), call)
+	}
 }
 
 // RunSignedJob is the short form of [Service.RunJob]. It runs whatever the writ orders, with [Options.Executor] or else [Send]. A call that

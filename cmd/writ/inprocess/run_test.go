@@ -10,10 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/inprocess"
+	"github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
@@ -65,20 +67,24 @@ func fail(context.Context, inprocess.Call) (string, error) { return "", errOwn }
 func TestRunJobBindsIntentBeforeAndAfterSuccess(t *testing.T) {
 	withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
 		refuseOthers := func() {
-			stop, purge, elsewhere := destroy(100), destroy(100), destroy(100)
-			stop.Class, purge.Params.Purge, elsewhere.Target.Node = op.GuestStop, new(true), "pve2"
-			for _, other := range []op.Intent{destroy(101), stop, purge, elsewhere} {
+			stop, purge := destroy(100), destroy(100)
+			stop.Class, purge.Params.Purge = op.GuestStop, new(true)
+			for _, other := range []op.Intent{destroy(101), stop, purge} {
 				wantRefused(t, opened.RunJob(t.Context(), other, s.writ, forbidden(t)), gate.IntentMismatch)
 			}
 		}
 		refuseOthers()
 		wantRefused(t, opened.RunJob(t.Context(), destroy(100), nil, forbidden(t)), gate.Unsigned)
 		wantRefused(t, opened.RunJob(t.Context(), destroy(100), []byte("{}"), forbidden(t)), gate.Malformed)
-		anyNode := destroy(100)
-		anyNode.Target.Node = ""
-		wantExecuted(t, opened.RunJob(t.Context(), anyNode, s.writ, inprocess.Send))
+		anyNode, elsewhere := destroy(100), destroy(100)
+		anyNode.Target.Node, elsewhere.Target.Node = "", "pve2"
+		_, err := opened.Client(inprocesstest.Person).SubmitIntent(t.Context(), elsewhere, s.writ, 0)
+		if p, ok := errors.AsType[*route.Problem](err); !ok || p.Reason != string(gate.IntentMismatch) {
+			t.Errorf("got %v, want HTTP to compare the node", err)
+		}
+		wantExecuted(t, opened.RunJob(t.Context(), elsewhere, s.writ, inprocess.Send))
 		refuseOthers()
-		if r := opened.RunJob(t.Context(), destroy(100), s.writ, forbidden(t)); !r.AlreadyApplied || r.Executed || r.Err != nil {
+		if r := opened.RunJob(t.Context(), anyNode, s.writ, forbidden(t)); !r.AlreadyApplied || r.Executed || r.Err != nil {
 			t.Errorf("got %+v, want it already applied", r)
 		}
 		s.wantDestroys(1)
@@ -279,4 +285,24 @@ func TestShortProgramWaitsOutFence(t *testing.T) {
 			s.wantDestroys(1)
 		})
 	}
+}
+
+func TestExecutorCannotRunJobOnItsOwnTarget(t *testing.T) {
+	withService(t, func(t *testing.T, _ *site, opened *inprocess.Service) {
+		var later func() inprocess.JobResult
+		wantExecuted(t, opened.RunJob(t.Context(), snapshot("outer"), nil, func(ctx context.Context, call inprocess.Call) (string, error) {
+			inner := snapshot("inner")
+			r := opened.RunJob(ctx, inner, nil, forbidden(t))
+			if wantError(t, r); !strings.Contains(r.Err.Error(), "run this job before") {
+				t.Errorf("got %q, want advice", r.Err)
+			}
+			inner.Target = destroy(101).Target
+			wantExecuted(t, opened.RunJob(ctx, inner, nil, inprocess.Send))
+			later = func() inprocess.JobResult {
+				return opened.RunJob(context.WithoutCancel(ctx), snapshot("later"), nil, inprocess.Send)
+			}
+			return inprocess.Send(ctx, call)
+		}))
+		wantExecuted(t, later())
+	})
 }
