@@ -31,12 +31,12 @@ func TestDropInsTakeEffect(t *testing.T) {
 	}
 	put("writ.service", strings.Replace(string(unit), "/usr/bin/writ serve", "/bin/true serve", 1))
 	put("service.d/zzz-lxc-service.conf", "[Service]\nLoadCredential=\n")
-	for _, name := range []string{"other-disk.conf", "zzzz-credentials.conf"} {
+	for _, name := range []string{"other-disk.conf", "own-program.conf", "zzzz-credentials.conf"} {
 		text, err := os.ReadFile("../docs/examples/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		put("writ.service.d/"+name, string(text))
+		put("writ.service.d/"+name, strings.Replace(string(text), "/usr/local/bin/agent", "/bin/true agent", 1))
 	}
 	cmd := exec.CommandContext(t.Context(), "systemd-analyze", "verify", "--man=no", filepath.Join(dir, "writ.service"))
 	cmd.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL=debug") // prints the whole unit
@@ -44,7 +44,10 @@ func TestDropInsTakeEffect(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, want := range []string{`ReadWritePaths: /srv/other-disk/writ\n`, `RequiresMountsFor: /srv/other-disk `} {
+	for _, want := range []string{
+		`ReadWritePaths: /srv/other-disk/writ\n`, `RequiresMountsFor: /srv/other-disk `,
+		`Type: exec\n`, `WatchdogSec: 0\n`, `Command Line: /bin/true agent\n`, `Command Line: /bin/kill -HUP`, `User: writ\n`,
+	} {
 		if !regexp.MustCompile(want).Match(out) {
 			t.Errorf("the unit has no %s:\n%s", want, out)
 		}
@@ -54,7 +57,7 @@ func TestDropInsTakeEffect(t *testing.T) {
 	}
 	// The last one decides.
 	all := regexp.MustCompile(`DropIn Path: .*/(.*)`).FindAllSubmatch(out, -1)
-	if len(all) != 3 || string(all[2][1]) != "zzzz-credentials.conf" {
+	if len(all) != 4 || string(all[3][1]) != "zzzz-credentials.conf" {
 		t.Errorf("drop-ins in their order: %q", all)
 	}
 }
