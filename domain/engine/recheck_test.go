@@ -25,7 +25,7 @@ type slowDelegate struct {
 func (s slowDelegate) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (string, error) {
 	<-s.resume
 	if err := a.BeforeSend(ctx); err != nil {
-		return "", host.Definite(err)
+		return "", host.Unreached(err)
 	}
 	return s.Executor.Launch(ctx, a, l)
 }

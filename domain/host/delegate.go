@@ -25,6 +25,7 @@ type Handover struct {
 }
 
 // A WithheldError means that the request was never offered to the host, because the Delegate or Attempt.BeforeSend held it back.
+// It only counts if Launch marks it as [Unreached].
 type WithheldError struct {
 	Why     string
 	Failure *op.Failed // what to record; nil for a plain interruption
