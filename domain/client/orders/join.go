@@ -106,7 +106,7 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			continue
 		}
 		if before.isWithPeople(now) {
-			p.refusal = op.Because(before.refusal(call.by))
+			p.refusal = call.refusalAfter(before, now)
 			p.askedAt = later(p.askedAt, before.askedAt)
 		}
 		if before.canBeJoined(now) && (before.Phase != Ended || !overtaken) {
@@ -115,6 +115,18 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 		return p
 	}
 	return p
+}
+
+// refusalAfter returns the answer to a call that repeats an order which is with people. People who have undone their own click may
+// click again at once, unless another caller has kept the guest since.
+func (call opCall) refusalAfter(before Task, now time.Time) op.Obstacle {
+	if !call.by.Page || before.undoneBy == "" {
+		return op.Because(before.refusal(call.by))
+	}
+	if k := call.kept; k != nil && k.By != before.undoneBy && k.At.After(before.Order.At) {
+		return refusalByKeep(k, now)
+	}
+	return op.Obstacle{}
 }
 
 // wasDeclined reports whether people have declined the same call, and it hasn't run since. Otherwise a tool would only

@@ -161,6 +161,9 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		}
 		t.end(withReason("refused by "+cmp.Or(s.EndedBy, "writ"), s.Why), at)
 		t.Until, t.askedAt, t.declined = at.Add(rememberRefusal), cmp.Or(t.askedAt, at), s.Outcome == request.OutcomeDeclined
+		if in.IsRequester(s.EndedBy) {
+			t.undoneBy = s.EndedBy
+		}
 	}
 	return t
 }
