@@ -146,7 +146,7 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 	case kind == "application/problem+json":
 		r.Problem = new(route.Problem)
 		if err := json.Unmarshal(data, r.Problem); err != nil || r.Problem.Status != resp.StatusCode {
-			return Reply{}, fmt.Errorf("ask %s: the answer is not one of writ's (%s)", c.Base, resp.Status)
+			return Reply{}, fmt.Errorf("ask %s: %w (%s)", c.Base, errForeignAnswer, resp.Status)
 		}
 		r.Problem.RetryAfter(int(route.RetryAfterIn(resp.Header).Seconds()))
 		_, encoded, _ := strings.Cut(path, "?")
@@ -172,12 +172,22 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 	case resp.StatusCode == http.StatusBadRequest && bytes.HasPrefix(data, []byte("Client sent an HTTP request to an HTTPS server")):
 		return Reply{}, fmt.Errorf("ask %s: %w", c.Base, &AddressError{errors.New("it speaks TLS"), "--url must begin with https://"})
 	case resp.StatusCode < 200 || resp.StatusCode > 299 || kind != "application/json":
-		return Reply{}, fmt.Errorf(
-			"ask %s: the answer is not one of writ's (%s, %s): is there something else in between?",
-			c.Base, resp.Status, kind,
-		)
+		return Reply{}, fmt.Errorf("ask %s: %w (%s, %s): is there something else in between?", c.Base, errForeignAnswer, resp.Status, kind)
 	}
 	return r, nil
+}
+
+// errForeignAnswer means that another server has answered, such as a proxy whose service is down.
+var errForeignAnswer = errors.New("the answer is not one of writ's")
+
+// WarnIfUnavailable adds a warning to an error if the service wasn't reached, or has failed.
+func WarnIfUnavailable(err error, warning string) error {
+	p, answered := errors.AsType[*route.Problem](err)
+	unreached := errors.As(err, new(net.Error)) || errors.Is(err, errForeignAnswer)
+	if unreached || (answered && p.Status >= http.StatusInternalServerError) {
+		return fmt.Errorf("%w\n%s", err, warning)
+	}
+	return err
 }
 
 // A stoppedError means that a package's service doesn't listen.
@@ -281,7 +291,7 @@ func (c *Client) Readiness(ctx context.Context) (httpapi.Readiness, error) {
 	defer resp.Body.Close()
 	// The status is 503 if the service isn't ready.
 	if err := json.NewDecoder(io.LimitReader(resp.Body, MaxReplyBytes)).Decode(&ready); err != nil || len(ready.Checks) == 0 {
-		return ready, fmt.Errorf("ask %s: the answer is not one of writ's (%s)", c.Base, resp.Status)
+		return ready, fmt.Errorf("ask %s: %w (%s)", c.Base, errForeignAnswer, resp.Status)
 	}
 	return ready, nil
 }

@@ -56,7 +56,7 @@ Exit codes:
 			for _, arg := range args {
 				n, err := c.FindOrder(ctx, arg)
 				if err != nil {
-					return err
+					return apiclient.WarnIfUnavailable(err, "The request wasn't declined, so "+notDeclined)
 				}
 				if !slices.Contains(nonces, n) {
 					nonces = append(nonces, n)

@@ -2,12 +2,9 @@ package approvals
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -130,11 +127,7 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 
 // warnIfUnavailable adds a warning if a keep couldn't even look its guests up.
 func warnIfUnavailable(err error) error {
-	p, answered := errors.AsType[*route.Problem](err)
-	if (answered && p.Status >= http.StatusInternalServerError) || errors.As(err, new(net.Error)) {
-		return fmt.Errorf("%w\nNothing was kept, so %s", err, request.NotSafe)
-	}
-	return err
+	return apiclient.WarnIfUnavailable(err, "Nothing was kept, so "+request.NotSafe)
 }
 
 // isKept reports whether a keep has done all that it can. Older services report no wait.

@@ -146,7 +146,7 @@ Exit codes:
 			}
 			n, err := c.FindRequest(ctx, args[0])
 			if err != nil {
-				return err
+				return apiclient.WarnIfUnavailable(err, "The request wasn't withdrawn, so "+notDeclined)
 			}
 			o := withdrawRequest(ctx, c, n, reason, "Withdraw it again to be certain.")
 			if o.Code == console.ExitInFlight && !a.JSON {

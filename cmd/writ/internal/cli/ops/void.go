@@ -65,7 +65,8 @@ func nonceOrWrit(ctx context.Context, c *apiclient.Client, arg string) (op.Nonce
 		return n, nil
 	}
 	if apiclient.IsID(arg) && files.Stat(arg) == nil {
-		return findOpOrRequest(ctx, c, arg)
+		n, err := findOpOrRequest(ctx, c, arg)
+		return n, apiclient.WarnIfUnavailable(err, "Nothing was voided, so the writ may still run")
 	}
 	_, u, err := writfile.ReadWrit(arg)
 	if err != nil {
