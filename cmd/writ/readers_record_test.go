@@ -1,7 +1,6 @@
 package main_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -63,9 +62,7 @@ func wantLastNo(w *servicetest.World, by request.Caller, r request.Request, reas
 // wantExceptions checks the report's exceptions of a kind against one pattern each.
 func wantExceptions(w *servicetest.World, kind period.Kind, patterns ...string) *period.Report {
 	w.T.Helper()
-	noChanges := func(context.Context, io.Writer) error { return nil }
-	r, err := period.Build(w.T.Context(), audit.NewStoreReader(w.Service.Store), noChanges, period.Scope{}, audit.Options{})
-	sitetest.NoError(w.T, err)
+	r := reportOf(w)
 	got := slices.DeleteFunc(r.Exceptions, func(x period.Exception) bool { return x.Kind != kind })
 	matches := func(x period.Exception, pattern string) bool { return regexp.MustCompile(pattern).MatchString(x.Text) }
 	if !slices.EqualFunc(got, patterns, matches) || len(r.Operations) == 0 {

@@ -6,138 +6,133 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/signedop"
 )
-
-// A No is a decline or a keep on record. It informs approvers and auditors, and decides nothing.
-type No struct {
-	Kept   bool
-	By     string // the caller; empty if writ has kept a guest that was in use again
-	At     time.Time
-	Reason string
-
-	Intent op.Intent // that was declined
-	Guest  bin.Identity
-}
-
-// Decline returns the no that has ended an order. It returns nil if there is none, or if the requester has withdrawn the order.
-func (in *Streams) Decline() *No {
-	void := in.Op.Voided
-	if void == nil || !bin.IsCaller(void.VoidedBy) || in.IsRequester(void.VoidedBy) {
-		return nil
-	}
-	no := &No{By: void.VoidedBy, At: void.At, Reason: void.Reason}
-	switch doc, found := in.document(); {
-	case found:
-		no.Intent, no.Guest = doc.Intent(), bin.IdentityIn(doc)
-	case in.Call != nil:
-		no.Intent = in.Call.Intent
-		if g := in.Call.Guest; g != nil {
-			no.Guest = bin.Identity{Type: g.Type, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs, UID: g.UID}
-		}
-	default:
-		return nil // the void of a file that was never submitted doesn't say what it ordered
-	}
-	return no
-}
-
-// document returns that of the order's request, or else that of its claim.
-func (in *Streams) document() (doc signedop.Document, found bool) {
-	if in.Request.Made != nil || in.Op.Started == nil {
-		return in.Request.Order, in.Request.Made != nil
-	}
-	u, err := signedop.Parse(in.Op.Started.Envelope)
-	if err != nil {
-		return doc, false // benign ops have none
-	}
-	return u.UnverifiedDocument(), true
-}
-
-// IsRequester reports whether the record shows that a caller made the order. People who stop their own tool or agent didn't make its
-// order, and callers without a token can't be told apart.
-func (in *Streams) IsRequester(caller string) bool {
-	doc, found := in.document()
-	switch made := in.Request.Made; {
-	case caller == gate.Tokenless:
-		return false
-	case made != nil:
-		byProgram := made.ByAgent || strings.HasPrefix(doc.Reason, made.AskedBy+AskedHost)
-		inItsName := isPerson(caller, made.RequestedBy) || isPerson(made.AskedBy, caller)
-		return caller == made.AskedBy || (inItsName && !byProgram)
-	case found:
-		return isPerson(caller, doc.RequestedBy)
-	}
-	return in.Call != nil && isPerson(in.Call.Client, caller)
-}
-
-// isPerson reports whether a caller has a person's name, or is that person's login on the host.
-func isPerson(caller, person string) bool {
-	isLogin := isHostUser(caller) && !strings.Contains(caller, "!")
-	return strings.EqualFold(caller, person) || (isLogin && IsHostUserOf(caller, person))
-}
-
-// IsBy reports whether a person of the policy said the no.
-func (n *No) IsBy(person string) bool { return isPerson(n.By, person) }
-
-// IsAbout reports whether the no was for the same operation on the same guest. Options such as purge don't make it another one.
-func (n *No) IsAbout(in op.Intent, guest bin.Identity) bool {
-	was, is := n.Intent.Params, in.Params
-	sameTarget := n.Intent.Target.Key() == in.Target.Key() && (in.Target.Owner() != 0 || n.Intent.Target.Equal(in.Target))
-	samePart := was.Snapshot == is.Snapshot && was.Call == is.Call
-	return n.Intent.Class == in.Class && sameTarget && samePart && isSameGuest(n.Guest, guest)
-}
-
-func isSameGuest(was, is bin.Identity) bool {
-	// Tools recreate containers under their old names, and only the MAC addresses may show that. Gone makes those count.
-	return bin.Keep{Identity: was, Gone: is.Type == op.LXC}.Covers(is)
-}
 
 // lastNoTimeout limits how long reading the earlier orders can delay an approver.
 const lastNoTimeout = 3 * time.Second
 
-// LastNo returns the newest keep of a request's guest, or decline of the same operation, that the caller may read. It returns nil if
-// there is none. With an error, it returns the newest that it has found.
+// LastNo returns the first of a request's [Desk.Objections], or nil.
 func (d *Desk) LastNo(ctx context.Context, by Caller, r Request) (last *No, _ error) {
+	all, err := d.Objections(ctx, by, r)
+	if len(all) > 0 {
+		last = all[0]
+	}
+	return last, err
+}
+
+// Objections returns the open objections to a request that the caller may read, newest first. A keep by writ itself comes last, so
+// that it hides none. With an error, Objections returns those that it has found.
+func (d *Desk) Objections(ctx context.Context, by Caller, r Request) ([]*No, error) {
 	doc, err := ParseDocument(r.Document)
-	vmid, guest := doc.Target.Owner(), bin.IdentityIn(doc)
-	if err != nil || vmid == 0 {
+	if err != nil || doc.Target.Owner() == 0 {
 		return nil, err
 	}
-	nonces, unlisted := d.voidedOn(ctx, doc.Target)
+	nonces, unlisted := d.earlierOrders(ctx, doc.Target)
 	ctx, cancel := context.WithTimeout(ctx, lastNoTimeout)
 	defer cancel()
-	g, unread := d.keeper.Load(ctx, bin.GuestStream(vmid))
-	k := lastKeep(g.Keeps, guest)
-	objects := k != nil && bin.IsCaller(k.By)
+	s := noSearch{desk: d, by: by, proposal: Proposal{Document: doc, RequestedAt: r.MadeAt}}
+	s.addKeeps(ctx, bin.GuestStream(doc.Target.Owner()))
 	for _, n := range nonces {
-		in, err := d.readVoided(ctx, by, n)
-		if in == nil {
-			unread = cmp.Or(err, unread)
+		if in := s.readOrder(ctx, n); in != nil {
+			s.add(in.Decline())
+		}
+	}
+	if doc.Target.Guest == nil {
+		s.addKeeps(ctx, bin.StreamOf(doc.Target))
+		s.dropEndedBy(ctx, nonces)
+	}
+	if len(s.found) > 0 {
+		since, err := d.cfg.OnGuest(ctx, doc.Target.Owner(), slices.MinFunc(s.found, oldestFirst).At)
+		s.failed(err)
+		s.dropEndedBy(ctx, since)
+	}
+	all := s.proposal.Objections(s.found)
+	if i := slices.IndexFunc(all, func(no *No) bool { return no.By == "" }); i >= 0 {
+		all = slices.Concat(all[:i], all[i+1:], all[i:i+1])
+	}
+	return all, errors.Join(s.err, unlisted)
+}
+
+// earlierOrders lists the void orders for a guest. No view lists the ops on a volume, so it lists the newest requests for its owner.
+func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, error) {
+	if t.Guest != nil && d.cfg.OpsIn != nil {
+		return d.cfg.OpsIn(ctx, op.StateVoided, t.Guest.VMID, time.Time{})
+	}
+	q := Query{Guest: strconv.Itoa(t.Owner()), Limit: MaxPage}
+	newest, next, err := d.Nonces(ctx, q)
+	if err != nil || next == "" {
+		return newest, err
+	}
+	q.State = StateWithdrawn
+	withdrawn, _, err := d.Nonces(ctx, q)
+	return append(withdrawn, newest...), err
+}
+
+// A noSearch collects the nos to an op that a caller may read. It goes on after an error, so that one damaged order hides no other.
+type noSearch struct {
+	desk     *Desk
+	by       Caller
+	proposal Proposal
+	found    []*No
+	err      error // the first
+}
+
+// failed notes an error, and reports whether there is one.
+func (s *noSearch) failed(err error) bool {
+	s.err = cmp.Or(s.err, err)
+	return err != nil
+}
+
+func (s *noSearch) add(no *No) {
+	if no != nil && no.opposes(s.proposal) {
+		s.found = append(s.found, no)
+	}
+}
+
+// addKeeps reads the events of a guest or volume, because its state only has the newest keep.
+func (s *noSearch) addKeeps(ctx context.Context, stream string) {
+	g, err := s.desk.keeper.Load(ctx, stream)
+	if s.failed(err) || len(g.Keeps) == 0 {
+		return
+	}
+	guest := bin.IdentityIn(s.proposal.Document)
+	last := lastKeep(g.Keeps, guest)
+	if last != nil && !bin.IsCaller(last.By) && s.by.ReadsAll && !bin.IsVolumeStream(stream) {
+		s.add(&No{Kept: true, At: last.At, Reason: last.Reason, Guest: guest})
+	}
+	for rec, err := range s.desk.cfg.Store.ReadStream(ctx, eventstore.StreamID(stream), 0) {
+		if s.failed(err) || rec.Type != bin.TypeKept {
 			continue
 		}
-		if no := in.Decline(); no != nil && no.IsAbout(doc.Intent(), guest) && (last == nil || no.At.After(last.At)) {
-			last = no
+		no := s.readKeep(ctx, rec.Data)
+		if no != nil && last != nil && last.Revision == uint64(rec.Revision) {
+			no.Guest = guest // the newest keep follows its guest to a new identity
 		}
-		if void := in.Op.Voided; objects && void.VoidedBy == k.By && void.Reason == k.Reason {
-			objects = !in.IsRequester(k.By)
-		}
+		s.add(no)
 	}
-	if k != nil {
-		isSame := last != nil && last.By == k.By && last.Reason == k.Reason // a keep begins by declining the guest's order
-		// A guest is also kept if its request expires, or if the requester takes it back. That must not hide a person's no.
-		wins := last == nil || (objects && !k.At.Before(last.At))
-		mayRead := by.ReadsAll || isSame
-		if wins && mayRead {
-			last = &No{Kept: true, By: bin.CallerOrNone(k.By), At: k.At, Reason: k.Reason}
-		}
+}
+
+// readKeep returns the no in a GuestKept, or nil. Requesters may only read the keep that has ended their own request.
+func (s *noSearch) readKeep(ctx context.Context, data []byte) *No {
+	e, err := bin.Decode(bin.TypeKept, data)
+	kept, ok := e.(*bin.Kept)
+	if s.failed(err) || !ok {
+		return nil
 	}
-	return last, errors.Join(unread, unlisted)
+	in := s.readOrder(ctx, kept.Request)
+	if in == nil {
+		return nil
+	}
+	void := in.Op.Voided
+	if endedIt := void != nil && void.VoidedBy == kept.By && void.Reason == kept.Reason; !endedIt && !s.by.ReadsAll {
+		return nil
+	}
+	return in.Keep(kept)
 }
 
 // lastKeep returns the newest keep of a guest, or nil.
@@ -146,27 +141,31 @@ func lastKeep(keeps []bin.Keep, guest bin.Identity) *bin.Keep {
 	return bin.Covering(slices.DeleteFunc(slices.Clone(keeps), others), guest)
 }
 
-// voidedOn lists the void orders for a guest, or the newest withdrawn requests for a volume's owner.
-func (d *Desk) voidedOn(ctx context.Context, t op.Target) ([]op.Nonce, error) {
-	if t.Guest != nil && d.cfg.OpsIn != nil {
-		return d.cfg.OpsIn(ctx, op.StateVoided, t.Guest.VMID, time.Time{})
+// readOrder returns the streams of an order that the caller may read; nil for any other.
+func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) *Streams {
+	o, err := s.desk.loadOp(ctx, n)
+	if s.failed(err) {
+		return nil
 	}
-	nonces, _, err := d.Nonces(ctx, Query{Guest: strconv.Itoa(t.Owner()), State: StateWithdrawn, Limit: MaxPage})
-	return nonces, err
-}
-
-// readVoided returns the streams of a void order that the caller may read; nil for any other.
-func (d *Desk) readVoided(ctx context.Context, by Caller, n op.Nonce) (_ *Streams, err error) {
-	var in Streams
-	if in.Op, err = d.loadOp(ctx, n); err != nil || in.Op.Voided == nil {
-		return nil, err
-	}
-	in.Request, err = Load(ctx, d.cfg.Store, n)
-	if index, ok := d.cfg.Requests.(Index); ok && err == nil && in.Request.Made == nil {
+	in := Streams{Op: o}
+	in.Request, err = Load(ctx, s.desk.cfg.Store, n)
+	if index, ok := s.desk.cfg.Requests.(Index); ok && err == nil && in.Request.Made == nil {
 		in.Call, err = index.Call(ctx, n)
 	}
-	if visible := by.ReadsAll || (in.Request.Made != nil && by.owns(in.Request)); err != nil || !visible {
-		return nil, err
+	if visible := s.by.ReadsAll || (in.Request.Made != nil && s.by.owns(in.Request)); s.failed(err) || !visible {
+		return nil
 	}
-	return &in, nil
+	return &in
+}
+
+// dropEndedBy removes the nos that one of some ops has ended.
+func (s *noSearch) dropEndedBy(ctx context.Context, ops []op.Nonce) {
+	for _, n := range ops {
+		if len(s.found) == 0 {
+			return
+		}
+		if o, err := s.desk.loadOp(ctx, n); !s.failed(err) && o.State == op.StateSucceeded {
+			s.found = slices.DeleteFunc(s.found, func(no *No) bool { return no.At.Before(o.Since) && no.EndsWith(o.Started.Intent) })
+		}
+	}
 }

@@ -51,8 +51,9 @@ type OpRequest struct {
 	GuestWaits bool       `json:"guest_waits,omitzero" doc:"The target is a guest that waits for the day of another request outside the recycle bin, or belongs to one."`
 	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept before this request."`
 
-	LastNo        *LastNo `json:"last_no,omitempty" doc:"The newest keep of this guest, or decline of the same operation, that the caller may read. Only GET of one open request returns it."`
-	LastNoUnknown bool    `json:"last_no_unknown,omitzero" doc:"The earlier orders couldn't all be read, so last_no may be missing or outdated."`
+	Objections    []LastNo `json:"objections,omitempty" nullable:"false" doc:"Each person's open objection that the caller may read, newest first: a keep of this guest, or a decline of the same operation. A keep by writ itself comes last. Only GET of one open request returns them."`
+	LastNo        *LastNo  `json:"last_no,omitempty" doc:"The first entry of objections."`
+	LastNoUnknown bool     `json:"last_no_unknown,omitzero" doc:"The earlier orders couldn't all be read, so objections and last_no may be missing or outdated."`
 
 	Class  string     `json:"class" doc:"This member and the next five are for display in lists. Before signing, read their values from the document."`
 	Target ops.Target `json:"target"`
@@ -96,21 +97,25 @@ type LastNo struct {
 
 // A noFinder is a desk that finds earlier declines and keeps.
 type noFinder interface {
-	LastNo(ctx context.Context, by request.Caller, r request.Request) (*request.No, error)
+	Objections(ctx context.Context, by request.Caller, r request.Request) ([]*request.No, error)
 }
 
-func (a *api) addLastNo(ctx context.Context, v *OpRequest, r request.Request) {
+func (a *api) addObjections(ctx context.Context, v *OpRequest, r request.Request) {
 	finder, ok := a.desk.(noFinder)
 	if !ok {
 		return
 	}
-	no, err := finder.LastNo(ctx, requester(ctx), r)
-	if v.LastNoUnknown = err != nil; no == nil {
-		return
+	all, err := finder.Objections(ctx, requester(ctx), r)
+	v.LastNoUnknown = err != nil
+	for _, no := range all {
+		outcome := request.OutcomeDeclined
+		if no.Kept {
+			outcome = request.OutcomeKept
+		}
+		v.Objections = append(v.Objections, LastNo{Outcome: string(outcome), By: no.By, At: no.At.UTC(), Reason: no.Reason})
 	}
-	v.LastNo = &LastNo{Outcome: string(request.OutcomeDeclined), By: no.By, At: no.At.UTC(), Reason: no.Reason}
-	if no.Kept {
-		v.LastNo.Outcome = string(request.OutcomeKept)
+	if len(all) > 0 {
+		v.LastNo = &v.Objections[0]
 	}
 }
 

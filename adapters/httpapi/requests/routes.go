@@ -349,7 +349,7 @@ func (a *api) getRequest(ctx context.Context, in *route.NonceInput) (*requestOut
 	v := a.showRequest(ctx, &r)
 	if r.State == request.StateOpen {
 		v.Obstacles = a.desk.Obstacles(ctx, r).Strings()
-		a.addLastNo(ctx, &v, r)
+		a.addObjections(ctx, &v, r)
 	}
 	return &requestOutput{Body: v}, nil
 }

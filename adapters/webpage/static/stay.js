@@ -190,14 +190,20 @@ export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
     !isLeaving(g) && (keep || again) && element('p', { class: 'buttons' }, keep, keep && again && ' ', again)));
 }
 
+const maxObjections = 3;
+
 /**
- * lastNo says who has last declined the same, or kept the guest, and why.
- * @param {{last_no?: {outcome: string, by?: string, at: string, reason: string}, last_no_unknown?: boolean}} request
+ * objections says who has declined the same, or kept the guest, and why.
+ * @param {{objections?: {outcome: string, by?: string, at: string, reason: string}[], last_no_unknown?: boolean}} request
  */
-export const lastNo = ({ last_no: no, last_no_unknown: unknown }) => [
-  no && {
+export const objections = ({ objections: all = [], last_no_unknown: unknown }) => [
+  ...all.slice(0, maxObjections).map(no => ({
     title: `${no.by ?? 'writ'} ${no.outcome === 'kept' ? 'kept this guest' : 'declined this'} before`,
     more: `That was ${momentText(no.at)}${quotedReason(no.reason, ': ')}.`,
+  })),
+  all.length > maxObjections && {
+    title: `Objections that aren’t shown here: ${all.length - maxObjections}`,
+    more: 'To read all, run writ requests show ID --json.',
   },
   unknown && { title: 'People may have declined this before', more: 'writ can’t read all earlier orders now.' },
 ].filter(Boolean);
@@ -215,6 +221,6 @@ export const earlierDecisions = r => [
     more: 'Keeping the guest won’t bring back what this takes.',
   },
   r.unknown_requester && { title: `writ can’t tell who ${r.requested_by} is`, more: 'If it is you, let a second person approve.' },
-  r.kept_at && r.last_no?.outcome !== 'kept' &&
+  r.kept_at && !r.objections?.some(no => no.outcome === 'kept') &&
     { title: 'The guest was kept before', more: `It was to go, and was kept ${momentText(r.kept_at)}.` },
 ].filter(Boolean);

@@ -59,7 +59,8 @@ type Task struct {
 	askedAt time.Time
 	// declined: another caller than its client has said no.
 	declined bool
-	undoneBy string // the requester, if they have declined it or kept its guest themselves
+	// undoneBy is the caller who said no, if that was the requester.
+	undoneBy string
 	// untried: it has reached neither people nor a standing order.
 	untried bool
 	// asked: it has a request.

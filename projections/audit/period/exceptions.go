@@ -46,6 +46,10 @@ var headings = []heading{
 		WithoutOrder, "Destroyed outside writ",
 		"This happened directly in Proxmox VE, without approval. It isn't among the operations below.",
 	},
+	{
+		Overruled, "Approved after a person said no",
+		"The record doesn't show that this person approved it later. Ask whether their objection was resolved.",
+	},
 	{SkippedWait, "Skipped waits", "These guests were destroyed without the usual time in which others could keep them."},
 	{Alarm, "Alarms", "The service reported a problem that needed a person."},
 	{
@@ -64,10 +68,6 @@ var headings = []heading{
 	{
 		NewRule, "Allowed by a rule that was less than a day old",
 		"An administrator can loosen the policy for one operation, and then put it back. Ask who agreed to the change.",
-	},
-	{
-		Overruled, "Approved after a person said no",
-		"The record doesn't show that this person approved it later. Ask whether their objection was resolved.",
 	},
 	{RequesterAlone, "Approved by the requester alone", "The record doesn't show that a second person approved."},
 	{

@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/launch"
 )
 
 // callOrdered remembers a call at the gateway until it has a request or an op. The void of a call doesn't say what it was for.
@@ -41,78 +40,62 @@ func (p *replay) followNos(o *op.Op) {
 	}
 	in := o.Started.Intent
 	vmid := vmidOf(in.Target)
-	p.nos[vmid] = slices.DeleteFunc(p.nos[vmid], func(no *request.No) bool {
-		gone := in.Class == op.GuestDestroy && no.Intent.Class != op.BackupDelete // backups outlast their guest
-		return gone || no.IsAbout(in, no.Guest)
-	})
+	p.nos[vmid] = slices.DeleteFunc(p.nos[vmid], func(no *request.No) bool { return no.EndsWith(in) })
 	if len(p.nos[vmid]) == 0 {
 		delete(p.nos, vmid)
 	}
 }
 
-// kept adds a keep, unless its caller has only taken back their own request.
-func (p *replay) kept(w wait, e *bin.Kept) {
-	if !bin.IsCaller(e.By) || w.newest == nil || w.newest.IsRequester(e.By) {
-		return
-	}
-	doc := w.newest.Request.Order
-	p.addNo(&request.No{Kept: true, By: e.By, At: e.At, Reason: e.Reason, Intent: doc.Intent(), Guest: bin.IdentityIn(doc)})
-}
-
-// addNo replaces the caller's earlier no to the same, but keeps its reason if the new one has none. It ignores nil.
+// addNo ignores nil.
 func (p *replay) addNo(no *request.No) {
-	if no == nil || !p.concerns(no.Intent) {
-		return
-	}
-	vmid := vmidOf(no.Intent.Target)
-	all := p.nos[vmid]
-	switch i := slices.IndexFunc(all, func(old *request.No) bool { return old.By == no.By && old.IsAbout(no.Intent, no.Guest) }); {
-	case i < 0:
-		p.nos[vmid] = append(all, no)
-	case no.Reason != request.NoReason || all[i].Reason == request.NoReason:
-		all[i] = no
+	if no != nil && p.concerns(no.Intent) {
+		vmid := vmidOf(no.Intent.Target)
+		p.nos[vmid] = append(p.nos[vmid], no)
 	}
 }
 
-// overruled returns an exception for each caller who said no to what is claimed, and hasn't approved it since.
+// overruled returns an exception for each objection to what is claimed.
 func (p *replay) overruled(row *Operation, e audit.Observed) (all []Exception) {
 	if e.Writ == nil {
 		return nil
 	}
-	claim := e.Op.Started
-	for _, no := range p.nos[row.VMID] {
-		in, did := claim.Intent, "declined this"
-		if no.Kept {
-			did = "kept it"
-		}
-		if no.Kept && launch.TakesGuest(in) { // whichever op the guest was waiting for
-			in = no.Intent
-		}
-		if !no.IsAbout(in, bin.IdentityIn(e.Writ.UnverifiedDocument())) || p.approvedSince(no, row, e) {
-			continue
-		}
-		then := list(row.Approvers) + " approved it"
-		if row.Order != nil {
-			then = "It ran " + row.Order.Under()
-		}
-		said := fmt.Sprintf("%s %s on %s: “%s”. %s.", audit.SafeLine(no.By), did, when(no.At), text(no.Reason), then)
-		all = append(all, Exception{Kind: Overruled, At: claim.At, Text: said, topic: no.By + did + no.Reason + then})
+	then := list(row.Approvers) + " approved it"
+	if row.Order != nil {
+		then = "It ran " + row.Order.Under()
+	}
+	for _, no := range p.objections(e.Writ.UnverifiedDocument(), p.requests[e.Op.Nonce], row.Approvers) {
+		topic := fmt.Sprint(no.By, no.Kept, no.Reason, then)
+		all = append(all, Exception{Kind: Overruled, At: e.Op.Started.At, Text: quoteNo(no) + " " + then + ".", topic: topic})
 	}
 	return all
 }
 
-// approvedSince reports whether the person who said a no has signed the claim afterwards. The record doesn't show when a file was signed.
-func (p *replay) approvedSince(no *request.No, row *Operation, e audit.Observed) bool {
-	signed := slices.ContainsFunc(e.Op.Started.Signers, func(s op.Signer) bool { return no.IsBy(s.Person) })
-	if row.Order != nil {
-		return signed && row.Order.Signed.After(no.At)
+// objections returns those of the people who haven't approved an op afterwards. The op's request, a, may be nil.
+func (p *replay) objections(doc signedop.Document, a *asked, signers []string) []*request.No {
+	order := p.orders[doc.StandingOrder]
+	proposal := request.Proposal{Document: doc, Rotation: order != nil && order.record.Order.Unverified().IsRotation()}
+	var approvals []*request.Approved
+	if a != nil {
+		proposal.RequestedAt, approvals = a.made, a.streams.Request.Approvals
 	}
-	if a := p.requests[e.Op.Nonce]; a != nil {
-		for _, approval := range slices.Backward(a.streams.Request.Approvals) {
+	approvedSince := func(no *request.No) bool {
+		if order != nil {
+			return slices.ContainsFunc(order.Approvers, no.IsBy) && order.Signed.After(no.At)
+		}
+		for _, approval := range slices.Backward(approvals) {
 			if no.IsBy(approval.Person) {
 				return approval.At.After(no.At)
 			}
 		}
+		return slices.ContainsFunc(signers, no.IsBy) // the record doesn't show when a file was signed
 	}
-	return signed
+	return proposal.Objections(slices.DeleteFunc(slices.Clone(p.nos[vmidOf(doc.Target)]), approvedSince))
+}
+
+func quoteNo(no *request.No) string {
+	did := "declined this"
+	if no.Kept {
+		did = "kept the guest"
+	}
+	return fmt.Sprintf("%s %s on %s: “%s”.", audit.SafeLine(no.By), did, when(no.At), text(no.Reason))
 }

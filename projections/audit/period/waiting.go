@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -44,8 +45,8 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	for _, a := range w.orders {
 		a.streams.Guest, a.streams.Wait = w.guest, w.guest
 	}
-	if keep, ok := e.(*bin.Kept); ok {
-		p.kept(w, keep)
+	if keep, ok := e.(*bin.Kept); ok && w.newest != nil {
+		p.addNo(w.newest.Keep(keep))
 	}
 	if !w.guest.State.Active() {
 		w.orders = nil
@@ -71,7 +72,11 @@ func (p *replay) listWaiting() {
 		s := p.statusAtEnd(in)
 		isLeaving := s.Outcome == request.OutcomeSucceeded || s.Outcome == request.OutcomeKept
 		if !isLeaving && p.concerns(in.Request.Order.Intent()) {
-			p.Waiting = append(p.Waiting, a.note(w.guest.OrderedAt, p.waitText(w.guest, s)))
+			said := []string{p.waitText(w.guest, s)}
+			for _, no := range p.objections(in.Request.Order, a, nil) {
+				said = append(said, "Objection: "+quoteNo(no))
+			}
+			p.Waiting = append(p.Waiting, a.note(w.guest.OrderedAt, strings.Join(said, " ")))
 		}
 	}
 	slices.SortStableFunc(p.Waiting, func(a, b Note) int { return a.At.Compare(b.At) })

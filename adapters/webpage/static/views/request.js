@@ -14,7 +14,7 @@ import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
-import { earlierDecisions, keeper, lastNo, mayWithdraw, missingText, requester, stayNote, rotationWarning } from '../stay.js';
+import { earlierDecisions, keeper, mayWithdraw, missingText, objections, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
   askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText,
@@ -288,7 +288,7 @@ function warnings(request, guest, fresh, signed) {
   const { plan, obstacles = [] } = request;
   return warningNote(request, [
     !signed && request.status?.blocked && { title: 'An approval won’t help', more: fullStop(request.status.why) },
-    ...lastNo(request),
+    ...objections(request),
     ...planWarnings(fresh ?? plan),
     ...obstacles.map(o => {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);

@@ -10,7 +10,7 @@ import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
 import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
-import { earlierDecisions, lastNo } from '../stay.js';
+import { earlierDecisions, objections } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, comingDay, countText, fullStop, interruptionOf, isOpen, listText, obstacleOf, targetText } from '../words.js';
 import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
@@ -87,7 +87,7 @@ export async function show(place, [list], context) {
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
     const first = open.flatMap(({ request }) =>
-      [...lastNo(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`));
+      [...objections(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`));
     const refused = all.find(({ order }) => order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));

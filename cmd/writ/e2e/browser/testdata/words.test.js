@@ -9,7 +9,7 @@ import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
-import { burstsOf, earlierDecisions, isLeaving, keptText, lastNo, missingText, rotationWarning } from '../static/stay.js';
+import { burstsOf, earlierDecisions, isLeaving, keptText, missingText, objections, rotationWarning } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
 import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, comingDay, fateText, signersText, whyText } from '../static/words.js';
@@ -131,12 +131,14 @@ test('approvers read earlier decisions about a guest', () => {
   assert.deepEqual(earlierDecisions({ ...vm, guest_waits: true }).map(d => d.title), ['web-3 waits for the day of another request']);
 });
 
-test('approvers read the last no', () => {
-  const at = '2027-01-06T09:00:00Z', kept = { ...vm, kept_at: at, last_no: { outcome: 'kept', by: 'carol', at, reason: 'legal hold' } };
-  assert.deepEqual(lastNo(vm), []);
-  assert.match(Object.values(lastNo(kept)[0]).join(), /carol kept.*\d.*legal hold/);
+test('approvers read three objections, and how many more there are', () => {
+  const at = '2027-01-06T09:00:00Z', kept = { ...vm, kept_at: at, objections: [{ outcome: 'kept', by: 'carol', at, reason: 'legal hold' }] };
+  assert.deepEqual(objections(vm), []);
+  assert.match(Object.values(objections(kept)[0]).join(), /carol kept.*\d.*legal hold/);
   assert.deepEqual(earlierDecisions(kept), []);
-  assert.equal(lastNo({ last_no_unknown: true }).length, 1);
+  assert.equal(objections({ last_no_unknown: true }).length, 1);
+  const five = objections({ objections: [...'abcde'].map(by => ({ outcome: 'declined', by, at, reason: 'no' })) });
+  assert.match(five.map(w => w.title).join(), /^a declined[^,]*,b [^,]*,c [^,]*,[^,]*: 2$/);
 });
 
 test('the page says how many people must sign', () => {

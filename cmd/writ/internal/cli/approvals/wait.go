@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -80,8 +81,12 @@ func guestText(w io.Writer, r *requests.OpRequest) {
 
 // warnOfGuest prints what people have decided about the guest of an open request before.
 func warnOfGuest(w io.Writer, r *requests.OpRequest) {
+	objections := r.Objections
+	if objections == nil && r.LastNo != nil { // an older service has no list
+		objections = []requests.LastNo{*r.LastNo}
+	}
 	if r.IsWaiting() {
-		warnOfLastNo(w, r)
+		warnOfObjections(w, objections, r.LastNoUnknown)
 	}
 	var notes []string
 	switch {
@@ -102,7 +107,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. "+
 			"If it is you, leave the approval to a second person.", r.RequestedBy))
 	}
-	if !r.KeptAt.IsZero() && (r.LastNo == nil || r.LastNo.Outcome != kept) {
+	if !r.KeptAt.IsZero() && !slices.ContainsFunc(objections, func(no requests.LastNo) bool { return no.Outcome == kept }) {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
 	if r.IsWaiting() {
@@ -110,8 +115,11 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	}
 }
 
-func warnOfLastNo(w io.Writer, r *requests.OpRequest) {
-	if no := r.LastNo; no != nil {
+// maxObjections is how many objections approvers read in full, as on the page.
+const maxObjections = 3
+
+func warnOfObjections(w io.Writer, all []requests.LastNo, unknown bool) {
+	for _, no := range all[:min(len(all), maxObjections)] {
 		did := "declined this"
 		if no.Outcome == kept {
 			did = "kept this guest"
@@ -119,7 +127,10 @@ func warnOfLastNo(w io.Writer, r *requests.OpRequest) {
 		title := fmt.Sprintf("WARNING: %s %s on %s, the service says:", console.OneLine(cmp.Or(no.By, "writ")), did, console.Time(no.At))
 		writfile.PlanTexts(w, title, []string{console.OneLine(no.Reason)})
 	}
-	if r.LastNoUnknown {
+	if more := len(all) - maxObjections; more > 0 {
+		fmt.Fprintf(w, "\n  WARNING: objections that aren't shown here: %d. To read all: writ requests show ID --json\n", more)
+	}
+	if unknown {
 		fmt.Fprint(w, "\n  WARNING: people may have declined this before. writ can't read all earlier orders now.\n")
 	}
 }

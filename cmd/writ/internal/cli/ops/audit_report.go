@@ -35,7 +35,7 @@ func newAuditReportCmd(a *app) *cobra.Command {
 		Short: "Write the report for a period or a guest",
 		Long: `Checks the whole ledger as writ audit verify does, and writes two files about the destructive
 operations of a period: report.html, which prints well, and operations.csv. The page begins with the
-worst: destroys without approval, skipped waits and alarms.
+worst: destroys without approval, overruled objections and skipped waits.
 
   writ audit report --from 2026-10-01 --until 2027-01-01 --out q4
   writ audit report --vmid 105 --out web-3
