@@ -17,7 +17,8 @@ const lockPause = 30 * time.Second
 
 // waitsOutLocks reports whether a request waits for a temporary lock. A stop only does that for the sake of a removal.
 func (d *Desk) waitsOutLocks(ctx context.Context, doc signedop.Document) bool {
-	return isDeletion(doc) || d.removalAfter(ctx, doc).State == StateOpen // in doubt, a stop ends
+	next := d.requestAfter(ctx, doc)
+	return isDeletion(doc) || (next.State == StateOpen && isDeletion(next.Order)) // in doubt, a stop ends
 }
 
 func isDeletion(doc signedop.Document) bool {
@@ -36,22 +37,23 @@ func lockObstacle(seen op.Observed) op.Obstacle {
 	return op.Obstaclef(op.FieldLockWait, "the guest is locked (%s). An approved request waits for the lock to go, %s", seen.Lock, then)
 }
 
-// A removal's document demands a shutdown that has succeeded, and so does the audit of every released version.
-const alreadyOff = "the guest is already off, so its removal can't follow this shutdown: request the removal again"
+// The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
+const alreadyOff = "the guest is already off, so its removal or restore can't follow this shutdown: make a new request"
 
 // holdForGuest reports whether an approved request has to wait for its guest's lock. It also ends a shutdown that its removal
-// can't follow.
+// or restore can't follow.
 func (d *Desk) holdForGuest(ctx context.Context, h History, o *op.Op) (bool, error) {
 	n := h.Made.Nonce
 	if entry := d.cachedRequest(n); entry.problem.On(op.FieldLockWait) && d.cfg.Clock.Now().Before(entry.submitAt) {
 		return true, nil
 	}
-	removal := d.removalAfter(ctx, h.Order)
-	if removal.State == "" && !isDeletion(h.Order) {
+	next := d.requestAfter(ctx, h.Order)
+	if next.State == "" && !isDeletion(h.Order) {
 		return false, nil
 	}
 	seen, err := d.keeper.ReadGuestBriefly(ctx, h.Order.Target) // the engine's attempt records an error
-	if err == nil && seen.HasTemporaryLock() && removal.End == nil {
+	waits := isDeletion(h.Order) || (isDeletion(next.Order) && next.End == nil)
+	if err == nil && seen.HasTemporaryLock() && waits {
 		why := lockObstacle(seen)
 		if seen.Lock == "backup" {
 			why.Field = op.FieldBackupWait
@@ -60,16 +62,20 @@ func (d *Desk) holdForGuest(ctx context.Context, h History, o *op.Op) (bool, err
 		d.hold(ctx, h, o, why)
 		return true, nil
 	}
-	if removal.State == "" {
+	if next.State == "" {
 		return false, nil
 	}
 	why := alreadyOff
 	if err != nil || seen.Status != "stopped" {
-		cause := d.whyBoundToFail(ctx, removal)
+		cause := d.whyBoundToFail(ctx, next)
 		if cause == "" {
 			return false, nil
 		}
-		why = "the guest wasn't shut down, because its removal can't run: " + cause
+		what := "restore"
+		if isDeletion(next.Order) {
+			what = "removal"
+		}
+		why = "the guest wasn't shut down, because its " + what + " can't run: " + cause
 	}
 	defer d.recheckAll()
 	return true, d.void(ctx, n, bin.ByStop, why)
@@ -81,7 +87,7 @@ func (d *Desk) withFate(ctx context.Context, doc signedop.Document, seen op.Obse
 	switch {
 	case seen.HasTemporaryLock() && d.waitsOutLocks(ctx, doc):
 		return op.Obstacles{lockObstacle(seen)} // the guest is only compared afterwards
-	case isOff && d.waitsOutLocks(ctx, doc):
+	case isOff && d.requestAfter(ctx, doc).State == StateOpen:
 		return op.Obstacles{op.Obstaclef(op.FieldStatus, alreadyOff)}
 	}
 	return found

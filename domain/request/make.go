@@ -159,6 +159,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	}
 	r.doc.After = spec.after
 	if spec.after != "" {
+		r.doc.Expect.Status = "" // a strict request would expect the guest to be running after its shutdown
 		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldStatus)
 	}
 	if r.doc.SetAside != "" {

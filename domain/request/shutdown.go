@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -122,9 +123,9 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 	return why, false
 }
 
-// removalAfter returns the removal for which a stop was requested, even if that has ended. It is zero if there is none, or if it
-// can't be found now: a view that is being rebuilt must not hold up every stop.
-func (d *Desk) removalAfter(ctx context.Context, stop signedop.Document) History {
+// requestAfter returns the removal or restore for which a stop was requested, even if that has ended. It is zero if there is none, or
+// if it can't be found now: a view that is being rebuilt must not hold up every stop.
+func (d *Desk) requestAfter(ctx context.Context, stop signedop.Document) History {
 	if !isStop(stop) {
 		return History{}
 	}
@@ -134,7 +135,7 @@ func (d *Desk) removalAfter(ctx context.Context, stop signedop.Document) History
 	for _, n := range nonces {
 		switch h, err := d.load(ctx, n); {
 		case err != nil:
-		case h.Order.After == stop.Nonce && h.Order.Class == op.GuestDestroy:
+		case h.Order.After == stop.Nonce:
 			return h
 		case h.End != nil && h.Made.At.Before(stop.NotBefore): // the rest is older still
 			return History{}
@@ -143,7 +144,7 @@ func (d *Desk) removalAfter(ctx context.Context, stop signedop.Document) History
 	return History{}
 }
 
-// whyBoundToFail returns why a removal wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass
+// whyBoundToFail returns why a request wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass
 // between the request and its shutdown, in which the guest and the policy may change.
 func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	ctx, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), shortHostTimeout)
@@ -168,11 +169,12 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	if err != nil || !seen.Found || seen.HasTemporaryLock() {
 		return ""
 	}
-	fatal := []string{op.FieldExpect, op.FieldProtection, op.FieldUsers}
-	if h.inBin() { // a guest that waits is only held by the others
-		fatal = []string{op.FieldExpect, op.FieldProtection}
-	} else if h.hasWait() {
-		fatal = []string{op.FieldExpect}
+	if !h.hasWait() {
+		return whyFailsOnceStopped(doc, seen)
+	}
+	fatal := []string{op.FieldExpect} // a guest that waits is only held by the others
+	if h.inBin() {
+		fatal = append(fatal, op.FieldProtection)
 	}
 	if i := found.Index(fatal...); i >= 0 {
 		return found[i].String()
@@ -181,6 +183,15 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 		return ""
 	}
 	return in.Guest.ChangedSinceRequest(seen)
+}
+
+// whyFailsOnceStopped returns the first obstacle that neither a shutdown nor time can cure; empty if there is none.
+func whyFailsOnceStopped(doc signedop.Document, seen op.Observed) string {
+	seen.Status = "stopped"
+	if lasting := host.Unmet(doc.Intent(), doc, seen).Without(op.FieldLock, "node", "quorum"); len(lasting) > 0 {
+		return lasting[0].String()
+	}
+	return ""
 }
 
 const waitsForShutdown = "it waits until the guest has been shut down"
