@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"go/ast"
 	"go/parser"
@@ -30,6 +31,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/internal/porttest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var (
@@ -329,6 +331,36 @@ func TestLogKeysStay(t *testing.T) {
 	for _, k := range keys {
 		if !form.MatchString(k) {
 			t.Errorf("%q is not a key such as op_id", k)
+		}
+	}
+}
+
+func TestManualRunsTheThreeMainClasses(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	needTools(t, "bash", "curl")
+	_, section, _ := strings.Cut(read(t, filepath.Join(repository, "docs", "classes.md")), "\n## Try the three main classes\n")
+	_, block, _ := strings.Cut(section, "\n```\n")
+	block, _, _ = strings.Cut(block, "```\n")
+	block = strings.ReplaceAll(block, "127.0.0.1:7426", porttest.Free(t))
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "bash", "-e")
+	shell.Dir, shell.WaitDelay = t.TempDir(), 10*time.Second
+	shell.Env = append(os.Environ(), config.ListenVariable+"="+porttest.Free(t))
+	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) }
+	shell.Stdin = strings.NewReader("trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n" + block + "curl -s $sim/sim/effects\n")
+	said, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+	for _, once := range []string{
+		`succeeded .* 1 +guest-destroy `, `succeeded .* 1 +storage-wipe `, `succeeded .* 1 +restore-overwrite `,
+		`"guest-destroyed"`, `"pool-destroyed"`, `"guest-restored"`, `(?m)^SOUND`,
+	} {
+		if n := len(regexp.MustCompile(once).FindAll(said, -1)); n != 1 {
+			t.Errorf("got %s %d times, want once:\n%s", once, n, said)
 		}
 	}
 }
