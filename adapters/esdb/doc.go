@@ -10,7 +10,8 @@
 // name) or reports success (an empty answer to an append). After an outage of a second it gives up for
 // good, and callers that are waiting at that moment block forever, whatever their contexts say. Each of
 // these can lose an operation or hang its caller. This package therefore makes the calls itself: each has
-// a timeout and ends with its context, and each reply is checked.
+// a timeout and ends with its context, and each reply is checked. These faults are those of version 4.2.0. Its
+// successor, KurrentDB-Client-Go 1.4.2, only fixes the blocking.
 //
 // # Connections
 //

@@ -27,6 +27,7 @@ import (
 //   - The next free VMID: it rejects a number without quotes. It also takes any status 200 to mean that a VMID is free.
 //   - Options of storages: it drops the server, export and pool, which show that two storages hold the same files.
 //   - Setup's changes and logins: it sends JSON instead of the form that setup shows, and drops the flag for a second factor.
+//   - Mutations: it may send several calls for one destroy. Its retries, failover and automatic login can repeat a call, so they stay off.
 type Typed struct {
 	at  Endpoint
 	get func(ctx context.Context, at Endpoint, path string) (Reply, error)
