@@ -60,6 +60,8 @@ type Query struct {
 	PageEnds time.Time
 	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
 	KeepsOnce bool
+	// ByEffect sorts and selects an op by its Retried, if it has one. Paging can then miss an op that takes effect meanwhile.
+	ByEffect bool
 
 	// Current makes List include every event that is on record, or fail.
 	Current bool
@@ -185,7 +187,7 @@ func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, er
 //
 // Following Next to the end returns each op that matched all the time exactly once, and
 // none twice. An op that starts or stops matching meanwhile may be missing. One that
-// begins meanwhile isn't listed. An op begins anew when a later attempt takes effect.
+// begins meanwhile isn't listed.
 //
 // List rejects a cursor of another format with a *ForeignCursorError.
 func (o *Ops) List(ctx context.Context, q Query) (page Page, err error) {
@@ -216,9 +218,6 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 	at, end := q.bounds()
 	if q.OpID != "" {
 		found, ok, err := view.Get(ctx, opIDKey(q.OpID))
-		if err == nil && ok {
-			found, ok, err = view.Get(ctx, string(found))
-		}
 		if err != nil || !ok || sortKey(found) < at {
 			return Page{}, err
 		}
@@ -259,7 +258,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 		if err != nil {
 			return Page{}, fmt.Errorf("list ops: %w", err)
 		}
-		if o := q.read(&r); !omitted && q.matches(&o) {
+		if o := q.read(&r); !omitted && q.listsAt(key, &o) && q.matches(&o) {
 			o.Cursor = Cursor{format, key}
 			if len(page.Ops) == q.Limit {
 				page.Next = &Cursor{format, key}
@@ -395,10 +394,11 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 	c.Complete = true
 	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		for e, err := range view.ScanFrom(ctx, rows, rows+string(at)) {
+			rowKey := sortKey(strings.TrimPrefix(e.Key, rows))
 			switch {
 			case err != nil:
 				return fmt.Errorf("count ops: %w", err)
-			case sortKey(strings.TrimPrefix(e.Key, rows)) >= end:
+			case rowKey >= end:
 				return nil
 			case examined == maxCounted:
 				c.Complete = false
@@ -414,7 +414,7 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 				return fmt.Errorf("count ops: %w", err)
 			}
 			found := q.read(&r)
-			if omitted || !q.matchesButPerson(&found) {
+			if omitted || !q.listsAt(rowKey, &found) || !q.matchesButPerson(&found) {
 				continue
 			}
 			for _, p := range found.people() {

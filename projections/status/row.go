@@ -36,10 +36,12 @@ type row struct {
 	Nonce string `json:"nonce,omitempty"`
 	// Stream is a stream's name that holds no nonce; in base64, as it may not be text.
 	Stream []byte `json:"stream,omitempty"`
-	// Began is Op.Began. Retried is when the newest attempt began, unless that is the first.
+	// Began is the time in the first event, or when the store recorded it if that can't
+	// be decoded.
 	Began    time.Time           `json:"began"`
-	Retried  time.Time           `json:"retried,omitzero"`
 	Position eventstore.Position `json:"position"` // of the newest event
+	// Retried is when the newest attempt began, unless that is the first.
+	Retried time.Time `json:"retried,omitzero"`
 
 	Class   op.Class       `json:"class,omitempty"`
 	Title   string         `json:"title,omitempty"`
@@ -92,9 +94,6 @@ func (r *row) follow(rec projections.Event) {
 	h := op.HeaderOf(e)
 	if r.Next == 1 {
 		r.Began = h.At
-	}
-	if r.State == op.StateSucceeded || r.State == op.StateFailed {
-		r.Began = cmp.Or(r.Retried, r.Began) // people look for a loss at the time when it happened
 	}
 	r.Class, r.Target = h.Class, h.Target
 	switch e := e.(type) {
@@ -241,8 +240,16 @@ func (r *row) op() Op {
 		Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
 		Reason: r.Reason, RequestedBy: r.RequestedBy, Identity: r.Identity,
 		Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
-		Title: r.Title, Values: r.Values,
+		Title: r.Title, Values: r.Values, Retried: r.retriedWithEffect(),
 	}
+}
+
+// retriedWithEffect returns Op.Retried. Both states are final, so it never changes once it is set.
+func (r *row) retriedWithEffect() time.Time {
+	if r.State == op.StateSucceeded || r.State == op.StateFailed {
+		return r.Retried
+	}
+	return time.Time{}
 }
 
 // parse decodes a stored row into an empty one.
@@ -253,8 +260,8 @@ func (r *row) parse(data []byte) error {
 	return nil
 }
 
-// A sortKey orders ops, newest first: the time when the op began and the position of the
-// event that set this time, both inverted, in 16 bytes.
+// A sortKey orders ops, newest first: the time when the op began and the position of its
+// first event, both inverted, in 16 bytes. It never changes.
 type sortKey string
 
 const sortKeyBytes = 16
@@ -268,6 +275,11 @@ func newSortKey(began uint64, p eventstore.Position) sortKey {
 	return sortKey(binary.BigEndian.AppendUint64(b, ^uint64(p)))
 }
 
+// withTime returns the key of the same op at another time.
+func (k sortKey) withTime(t time.Time) sortKey {
+	return sortKeyOf(t, 0)[:sortKeyBytes/2] + k[sortKeyBytes/2:]
+}
+
 // nanos counts from 1970 to 2262, and clamps other times.
 func nanos(t time.Time) uint64 {
 	switch {
@@ -279,8 +291,8 @@ func nanos(t time.Time) uint64 {
 	return uint64(t.UnixNano())
 }
 
-// Keys: an op's row is stored under its sort key, which can be looked up by nonce. The id
-// of any attempt leads to the nonce's key. A guest's number leads to the sort keys of its ops, with their
+// Keys: an op's row is stored under its sort key, which can be looked up by nonce, and
+// by the id of any attempt. A guest's number leads to the sort keys of its ops, with their
 // ids if they have begun. The few ops that have not ended have their rows twice, as they
 // are asked for most.
 const (

@@ -5,8 +5,8 @@
 // lags behind the ledger, and each answer says how far. Code that acts on an op reads
 // the op's own stream.
 //
-// Each op has one row. Its key is when the op began, and serves as a cursor. It only changes if a later
-// attempt takes effect. A filter scans the rows, or those of one guest.
+// Each op has one row. Its key is when the op began, which never changes, so a key can
+// serve as a cursor. A filter scans the rows, or those of one guest. For the copy of a retried op's row, see indexRetry.
 package status
 
 import (
@@ -78,8 +78,10 @@ type Op struct {
 	Attempt int    // the number of attempts
 	// Began is when the first event happened, Since when the op entered its state, both
 	// as recorded in the events. If the first event can't be decoded, Began is when the
-	// store recorded it, and Since is zero. Once a later attempt has ended with an effect, Began is that attempt's start.
+	// store recorded it, and Since is zero.
 	Began, Since time.Time
+	// Retried is when a later attempt began that has ended with an effect, or may have. Otherwise it is zero.
+	Retried time.Time
 	// Position refers to the newest event or, in a corrupt stream, to the first bad one.
 	Position eventstore.Position
 
@@ -163,12 +165,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 			return err
 		}
 	}
-	began := r.Began
 	r.follow(e)
-	moved := known && !r.Began.Equal(began)
-	if moved {
-		unlist(view, &r, string(at))
-	}
 	if !known && r.State == op.StateVoided {
 		document, found, err := view.Get(ctx, asked+r.Nonce)
 		if err != nil {
@@ -187,8 +184,6 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		if err := r.takeCall(ctx, view); err != nil {
 			return err
 		}
-	}
-	if !known || moved {
 		at = []byte(sortKeyOf(r.Began, e.Position))
 		view.Set(nonceKey, at)
 	}
@@ -199,24 +194,16 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		view.Delete(unended + string(at))
 	}
 	if r.OpID != "" {
-		view.Set(opIDKey(r.OpID), []byte(nonceKey))
+		view.Set(opIDKey(r.OpID), at)
 	}
 	if g := r.Target.Guest; g != nil {
 		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
 	}
+	indexRetry(view, &r, sortKey(at))
 	indexRemoval(view, &r, e.Recorded)
 	indexKeep(view, &r, at)
 	indexLeftovers(view, &r, e)
 	return nil
-}
-
-// unlist removes a row from its old place in all lists.
-func unlist(view *projections.Changes, r *row, at string) {
-	view.Delete(rows + at)
-	view.Delete(unended + at)
-	if g := r.Target.Guest; g != nil {
-		view.Delete(guestKey(g.VMID) + at)
-	}
 }
 
 func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {

@@ -215,25 +215,37 @@ func TestPagingWhileOpsChange(t *testing.T) {
 	}
 }
 
-func TestOpIsListedAtTheAttemptThatTookEffect(t *testing.T) {
+func TestRetriedOpOnlyMovesInListsByEffect(t *testing.T) {
 	s := newSite(t)
 	story, later := s.story(1), viewtest.Start.Add(time.Hour)
 	story.Started()
 	s.reach(story.Failed(op.KindPrecondition, op.EffectNone))
-	first := story.Op.OpID
+	first := s.all(status.Query{})[0]
 	story.At(later).Started()
 	story.Launching()
 	s.reach(story.Running("UPID:x"))
 	s.reach(story.Succeeded())
-	for _, q := range []status.Query{{}, {From: later}, {VMID: 105}, {OpID: first}, {OpID: story.Op.OpID}} {
-		if got := s.all(q); len(got) != 1 || !got[0].Began.Equal(later) {
-			t.Errorf("%+v: got %+v, want one op at %s", q, got, later)
+	for _, q := range []status.Query{
+		{},
+		{After: &first.Cursor},
+		{Until: later},
+		{VMID: 105},
+		{ByEffect: true},
+		{ByEffect: true, From: later},
+		{ByEffect: true, From: later, VMID: 105},
+		{ByEffect: true, OpID: first.OpID},
+	} {
+		if got := s.all(q); len(got) != 1 || !got[0].Began.Equal(first.Began) || !got[0].Retried.Equal(later) {
+			t.Errorf("%+v: got %+v, want one op that was retried at %s", q, got, later)
 		}
 	}
-	for _, q := range []status.Query{{Until: later}, {States: status.InFlight()}} {
+	for _, q := range []status.Query{{From: later}, {ByEffect: true, Until: later}} {
 		if got := s.all(q); len(got) != 0 {
 			t.Errorf("%+v: got %+v, want none", q, got)
 		}
+	}
+	if c, err := s.ops.Count(t.Context(), status.Query{}); err != nil || len(c.Groups) != 1 || c.Groups[0].Ops != 1 {
+		t.Errorf("counted %+v with error %v, want one op", c.Groups, err)
 	}
 }
 

@@ -101,7 +101,6 @@ func twin(t testing.TB, store eventstore.Store, q status.Query) []op.Nonce {
 	type life struct {
 		nonce   op.Nonce
 		began   time.Time
-		claimed time.Time
 		first   eventstore.Position
 		track   projections.Track
 		node    string
@@ -128,13 +127,9 @@ func twin(t testing.TB, store eventstore.Store, q status.Query) []op.Nonce {
 		if rec.Revision == 0 {
 			l.began = h.At
 		}
-		if s := l.track.State; h.Attempt > 1 && (s == op.StateSucceeded || s == op.StateFailed) {
-			l.began, l.first = l.claimed, rec.Position
-		}
 		l.vmid = h.Target.Guest.VMID
 		switch e := e.(type) {
 		case *op.Started:
-			l.claimed = h.At
 			l.node, l.signers, l.ids = "", nil, append(l.ids, h.OpID)
 			for _, s := range e.Signers {
 				l.signers = append(l.signers, s.Person)

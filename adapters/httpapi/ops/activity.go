@@ -113,6 +113,7 @@ func (a *api) registerActivity() {
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
 		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, " +
 			"the attempts that it refused, and what was destroyed outside writ. Items must match all filters. " +
+			"An operation that has the member retried is listed at that time. " +
 			"Changes have no state, class, identity, signer, id or attempt, so these filters exclude them.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view.",
@@ -235,10 +236,11 @@ func (a *api) activeOps(ctx context.Context, q status.Query, cursor string) (p a
 	if q.After, err = viewCursor(cursor); err != nil {
 		return p, err
 	}
+	q.ByEffect = true
 	page, err := a.Status.List(ctx, q)
 	for i, item := range a.itemsOf(ctx, page.Ops) {
 		o := &page.Ops[i]
-		p.items = append(p.items, datedItem{ActivityItem{Op: &item}, o.Began, o.Cursor.String()})
+		p.items = append(p.items, datedItem{ActivityItem{Op: &item}, cmp.Or(o.Retried, o.Began), o.Cursor.String()})
 	}
 	if page.Next != nil {
 		p.next, p.rest = page.Next.String(), page.Next.Began()

@@ -86,7 +86,8 @@ type OpItem struct {
 	OpID          string    `json:"op_id,omitempty" doc:"The newest attempt."`
 	State         string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
 	Attempt       int       `json:"attempt" doc:"The number of attempts."`
-	Began         time.Time `json:"began" doc:"The time in the first event, or the start of a later attempt that took effect. If the first event is unreadable, the time when it was stored."`
+	Began         time.Time `json:"began" doc:"The time in the first event. If that event is unreadable, the time when it was stored."`
+	Retried       time.Time `json:"retried,omitzero" doc:"When a later attempt began that has ended with an effect, or may have."`
 	Since         time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
 	Outcome       string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
 	Class         string    `json:"class,omitempty"`
@@ -123,7 +124,7 @@ func (a *api) registerOpsList() {
 		OperationID: "list-ops", Path: "/v1/ops", Summary: "List operations, newest first",
 		Description: "The list is a view that may lag behind the ledger; as_of is its position. Operations must match all filters. " +
 			"Paging to the end never repeats an operation, and returns every operation that matched throughout. " +
-			"It omits operations that begin after the first page. An operation begins anew when a later attempt takes effect.",
+			"It omits operations that begin after the first page.",
 	}, OpList{}, "A page of operations.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view, or points past the end of this ledger.",
 		503: "The service is stopping, the ledger is unreachable, or the list hasn't reached at_least yet.",
@@ -262,7 +263,7 @@ func itemOf(o *status.Op) OpItem {
 		StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
 		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy,
 		SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
-		Title: o.Title, Values: o.Values,
+		Title: o.Title, Values: o.Values, Retried: o.Retried.UTC(),
 	}
 }
 

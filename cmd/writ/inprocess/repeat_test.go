@@ -142,6 +142,23 @@ func (s *site) wantSpent(opened *inprocess.Service, r inprocess.JobResult, want 
 	}
 }
 
+func TestOnlyActivityListsDestroyAtItsLastAttempt(t *testing.T) {
+	withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
+		wantError(t, opened.RunJob(t.Context(), destroy(100), s.writ, nil), inprocess.ErrNoExecutor)
+		clocktest.Pass(2 * time.Minute)
+		wantExecuted(t, opened.RunJob(t.Context(), destroy(100), s.writ, inprocess.Send))
+		clocktest.Pass(5 * time.Second)
+		c := opened.Client(inprocesstest.Person)
+		for path, want := range map[string]int{"activity?from=1m": 1, "activity?until=1m": 0, "ops?from=1m": 0, "ops?until=1m": 1} {
+			resp := must(c.HTTP.Do(must(http.NewRequestWithContext(t.Context(), http.MethodGet, c.URL+"/v1/"+path, nil))))
+			if body := string(must(io.ReadAll(resp.Body))); strings.Count(body, `"retried"`) != want {
+				t.Errorf("%s: got %s, want %d retried ops", path, body, want)
+			}
+			sitetest.NoError(t, resp.Body.Close())
+		}
+	})
+}
+
 func TestRepeatedFailureOnlyNotifiesPrograms(t *testing.T) {
 	for recipient, want := range map[string]int{"type: ntfy": 6, "type: webhook, secret_file: hook": 11} {
 		bubbletest.Run(t, func(t *testing.T) {

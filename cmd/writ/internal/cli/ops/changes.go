@@ -217,7 +217,7 @@ func activityRow(item ops.ActivityItem) string {
 		if o.State == "voided" {
 			who = cmp.Or(o.EndedBy, "the service")
 		}
-		return row(o.Began, who, outcome, what)
+		return row(cmp.Or(o.Retried, o.Began), who, outcome, what)
 	}
 	c := item.Change
 	if c.Count > 0 {

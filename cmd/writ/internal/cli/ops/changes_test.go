@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -33,6 +34,13 @@ func TestApprovedCallShowsItsValues(t *testing.T) {
 	const want = `Change backup job nightly (enabled: "0" becomes "1"), approved by alice`
 	if got := activityRow(ops.ActivityItem{Op: &o}); !strings.HasSuffix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRetriedOpShowsTimeOfItsEffect(t *testing.T) {
+	o := ops.OpItem{Began: time.Unix(0, 0), Retried: time.Unix(3600, 0)}
+	if got, want := activityRow(ops.ActivityItem{Op: &o}), console.ExactTime(o.Retried); !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want the time %s", got, want)
 	}
 }
 
