@@ -172,7 +172,7 @@ const decisionRow = d => ({
 });
 
 const opRow = o => ({
-  key: o.nonce ?? o.op_id, at: o.began, is: outcomeOf(o),
+  key: o.nonce ?? o.op_id, at: o.retried ?? o.began, is: outcomeOf(o),
   who: o.ended_by ?? (o.standing_order ? [o.requested_by, element('small', {}, underOrderOf(o.signers))]
     : [o.requested_by, o.signers && element('small', {}, `approved by ${listText(o.signers)}`)]),
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
