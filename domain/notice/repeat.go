@@ -15,13 +15,17 @@ func AfterFailure(n *Notice, failure, previous *op.Failed) *Notice {
 	return n
 }
 
-var wordWithDigit = regexp.MustCompile(`\S*\d\S*`)
+// perAttempt matches what differs between attempts with one cause. Other digits matter, such as those in pve2 or in a status.
+var perAttempt = regexp.MustCompile(`UPID:\S+` +
+	`|[0-9a-f]{16,}(-\d+)?` + // an attempt or its token
+	`|\d{4}-\d\d-\d\d[T ][\d:.]+` + // a time
+	`|\b([\d.]+(h|m|s|ms|µs|ns))+\b` + // a duration
+	`|(:|\.tmp\.)\d+`) // a port, or the process in the name of a temporary file
 
-// causeOf omits what differs between attempts, such as tokens, tasks, ports and durations. A precondition only describes the target,
-// so its numbers matter.
+// causeOf omits what differs between attempts. A precondition only describes the target, so all of it matters.
 func causeOf(f *op.Failed) string {
 	if f.Kind == op.KindPrecondition {
 		return f.Cause()
 	}
-	return wordWithDigit.ReplaceAllString(f.Cause(), "")
+	return perAttempt.ReplaceAllString(f.Cause(), "")
 }
