@@ -67,10 +67,13 @@ func (x *executor) deliver(ctx context.Context, to delegation, t Attempt, m api.
 	if sent != nil && sent.decides(upid, err) {
 		return sent.body, sent.err
 	}
+	// Only Send has the token for a guest in the recycle bin, and lifts its protection. Recovery's fence would protect the guest again,
+	// and so hide that people have removed the protection to keep it.
+	noOtherWay := host.IsDefinite(err) || (err != nil && inBin(t))
 	// From here on, only text leaves this function, so that no error of the program can pass for a refusal by the host. The text goes into
 	// the log and the ledger.
 	switch {
-	case host.IsDefinite(err) && upid == "" && (sent == nil || !sent.tried):
+	case noOtherWay && upid == "" && (sent == nil || !sent.tried):
 		return nil, withheld(m, &host.WithheldError{Why: "the program's executor: " + h.Redact(err.Error())})
 	case err != nil:
 		return nil, errors.New("the program's executor: " + h.Redact(err.Error()))
@@ -119,7 +122,10 @@ func (x *executor) sendForDelegate(ctx, caller context.Context, to delegation, t
 
 func (d delegation) beforeSend(ctx context.Context, m api.Mutation) error {
 	if d.check != nil {
-		if err := d.check(ctx); err != nil {
+		switch err := d.check(ctx); {
+		case ctx.Err() != nil: // err would blame whatever was read last
+			return withheld(m, &host.WithheldError{Why: "the executor's context ended while Send was checking the target"})
+		case err != nil:
 			return withheld(m, err)
 		}
 	}

@@ -19,7 +19,7 @@ import (
 // Its job holds the target's lock, so [Service.RunJob] rejects ctx for the same target.
 //
 // After an error, a panic or a timeout, the call may have reached the host, so recovery finds out what happened. The only exceptions
-// are [ErrNotSent], and a refusal that Send has seen.
+// are [ErrNotSent], a refusal that Send has seen, and a guest in the recycle bin whose call Send has not sent.
 //
 // An Executor only serves the job that it is passed with. writ itself sends the calls for requests, the recycle bin and the gateway.
 type Executor func(ctx context.Context, call Call) (upid string, err error)

@@ -2,6 +2,7 @@ package inprocess_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"sync"
@@ -149,7 +150,7 @@ func TestWritRunsAgainAfterSendHeldItBack(t *testing.T) {
 			_, _ = slowly(t, func() {})(within(t, 21*time.Second), call)
 			silence.Release()
 			return inprocess.Send(ctx, call) // a retry gets the first error
-		}), op.KindInterrupted, "nothing was sent")
+		}), op.KindInterrupted, "while Send was checking")
 
 		s.wantDestroys(0)
 		wantExecuted(t, run(inprocess.Send))
@@ -157,7 +158,21 @@ func TestWritRunsAgainAfterSendHeldItBack(t *testing.T) {
 }
 
 func TestSlowDestroyFromRecycleBinCanStillBeStopped(t *testing.T) {
-	for _, unprotects := range []bool{false, true} {
+	hidesError := func(ctx context.Context, call inprocess.Call) (string, error) {
+		_, _ = inprocess.Send(ctx, call)
+		return "", errors.New("it didn't work")
+	}
+	for _, c := range []struct {
+		exec inprocess.Executor
+		kind op.FailureKind // empty: people leave the guest alone
+		says string
+	}{
+		{exec: inprocess.Send},
+		{inprocess.Send, op.KindPrecondition, "protect"},
+		{hidesError, op.KindInterrupted, "executor"},
+		{func(context.Context, inprocess.Call) (string, error) { return "", errors.New("no backup") }, op.KindInterrupted, "executor"},
+	} {
+		unprotects := c.kind != ""
 		bubbletest.Run(t, func(t *testing.T) {
 			s, released := newSite(t), make(chan struct{})
 			s.edit("policy.yaml", "undo: 14d", "undo: 1m")
@@ -179,16 +194,18 @@ func TestSlowDestroyFromRecycleBinCanStillBeStopped(t *testing.T) {
 			case <-within(t, 10*time.Minute).Done():
 				t.Fatal("the guest was not released")
 			}
-			r := opened.RunJob(t.Context(), destroy(101), writ, slowly(t, func() {
+			r := opened.RunJob(t.Context(), destroy(101), writ, func(ctx context.Context, call inprocess.Call) (string, error) {
+				<-within(t, 20*time.Second).Done()
 				if !isProtected() {
 					t.Error("the guest is unprotected while the executor is working")
 				}
 				if unprotects {
 					s.Sim.EditGuest(101, map[string]string{"protection": ""})
 				}
-			}))
+				return c.exec(ctx, call)
+			})
 			if unprotects {
-				wantNoEffect(t, r, op.KindPrecondition, "protect")
+				wantNoEffect(t, r, c.kind, c.says)
 				<-within(t, 2*time.Minute).Done()
 			} else {
 				wantExecuted(t, r)
