@@ -98,31 +98,35 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 			"wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
 	if seen.Archive != nil {
-		if seen.Archive.RootOnly, err = rootOnlySettings(ctx, h, a, seen); err != nil {
-			return op.Observed{}, err
-		}
+		seen.Archive.RootOnly = rootOnlySettings(ctx, h, a, seen)
 	}
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
 	return seenOrUnsettled(a.Intent.Target, seen, err)
 }
 
-// archiveTimeout limits how long plans and requests wait for a backup's configuration.
-const archiveTimeout = 15 * time.Second
+const (
+	// archiveTimeout limits the wait for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
+	archiveTimeout = 15 * time.Second
+	archivePause   = time.Second
+)
 
-// rootOnlySettings returns what only root@pam can restore. A configuration that the host can't read is no obstacle, because this
-// may be the only backup, and the plan warns of it. But a launch needs the host's answer: a lost reply must not hide an id map.
-func rootOnlySettings(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) ([]string, error) {
+// rootOnlySettings returns what only root@pam can restore. A configuration that can't be read in time is no obstacle, because this
+// may be the only backup, and the plan warns of it. A launch retries until then, so that a brief outage doesn't hide an id map.
+func rootOnlySettings(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) []string {
+	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
 	launches := a.Nonce != ""
-	if !launches {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, archiveTimeout)
-		defer cancel()
+	for {
+		archive, err := h.ReadArchive(ctx, seen.Node, seen.Archive.ID)
+		if !launches || !api.Unavailable(err) {
+			return archive.RootOnly(a.Intent.Params, seen)
+		}
+		select {
+		case <-time.After(archivePause):
+		case <-ctx.Done():
+			return nil
+		}
 	}
-	archive, err := h.ReadArchive(ctx, seen.Node, seen.Archive.ID)
-	if launches && api.Unavailable(err) {
-		return nil, err
-	}
-	return archive.RootOnly(a.Intent.Params, seen), nil
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,

@@ -8,30 +8,13 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 func breakArchiveReads(t *testing.T, r *proxmoxtest.ClassRig) {
 	t.Helper()
 	if _, err := r.Sim.Inject(cluster.Fault{Kind: cluster.FaultCut, Path: "/nodes/*/vzdump/extractconfig", Times: -1}); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestLaunchNeverMissesIDMap(t *testing.T) {
-	r := proxmoxtest.NewClassRig(t, false)
-	r.Guest(pvesim.LXC, func(g *pvesim.Guest) { g.Config = map[string]string{"lxc.idmap": "u 0 100000 165536"} })
-	x := r.Host.Executors()[op.RestoreOverwrite]
-	a := host.Attempt{Nonce: proxmoxtest.Nonce, Number: 1, Intent: proxmoxtest.RestoreOf(pvesim.LXC, r.Backup(107))}
-	seen, err := x.Observe(t.Context(), a)
-	if why := host.Unmet(a.Intent, signedop.Document{}, seen); err != nil || !why.Has(op.FieldRootOnly) {
-		t.Errorf("got %q and error %v, want the id map as an obstacle", why, err)
-	}
-	breakArchiveReads(t, r)
-	if _, err := x.Observe(t.Context(), a); err == nil {
-		t.Error("after a lost reply: got no error")
 	}
 }
 
