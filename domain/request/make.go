@@ -159,6 +159,9 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	}
 	r.doc.After = spec.after
 	if spec.after != "" {
+		if err := d.checkPendingChanges(ctx, r.doc); err != nil {
+			return nil, false, err
+		}
 		r.doc.Expect.Status = "" // a strict request would expect the guest to be running after its shutdown
 		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldStatus)
 	}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
@@ -53,6 +55,22 @@ func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, 
 	spec.after = first.Nonce
 	made, _, err := d.buildRequest(ctx, epoch, n, by, spec)
 	return made, first, err
+}
+
+// checkPendingChanges refuses a document that expects a configuration which its own shutdown would change. An unreadable host
+// proves nothing.
+func (d *Desk) checkPendingChanges(ctx context.Context, doc signedop.Document) error {
+	if doc.Expect.Digest == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
+	defer cancel()
+	seen, err := observe(ctx, d.cfg.Host, keeper.MarkIntent(doc.Target)) // which reads pending changes
+	if err == nil && len(seen.Config.Pending) > 0 {
+		return refused(reasonNotNow, "", "the request expects the guest's exact configuration, but the shutdown would apply "+
+			"pending changes (%s): revert them, or stop the guest first", strings.Join(seen.Config.Pending, ", "))
+	}
+	return nil
 }
 
 // AfterStop returns the spec of a request that waits until another request's op has stopped its guest.

@@ -455,3 +455,23 @@ func TestBatchApprovesOnlyListedRequests(t *testing.T) {
 		}
 	})
 }
+
+func TestStrictRequestIsRefusedIfItsShutdownChangesTheGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newStopWorld(t)
+		spec := destroyRunning()
+		ask := func(strict bool, pending ...string) error {
+			w.host.Change(105, func(g *op.Observed) { g.Status, g.Config.Pending = "running", pending })
+			spec.Strict = strict
+			_, err := w.desk.Make(t.Context(), agent, spec)
+			return err
+		}
+		err := ask(true, "memory")
+		if no, ok := errors.AsType[*request.RefusedError](err); !ok || !strings.Contains(no.Why, "memory") {
+			t.Errorf("got %v, want a refusal that names the pending change", err)
+		}
+		if err := errors.Join(ask(true), ask(false, "memory")); err != nil {
+			t.Errorf("without strict or a pending change: got %v", err)
+		}
+	})
+}
