@@ -135,6 +135,8 @@ type ConfigSeen struct {
 	StaticIPs []string
 	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.
 	ProtectionOff bool
+	// PendingUntilStop lists the options that a running machine's shutdown would change. It is read together with Pending.
+	PendingUntilStop []string
 	// Unprivileged is the container's option of that name.
 	Unprivileged bool
 	// ShutdownTimeout is the guest's own timeout for a Bulk Shutdown, in seconds; nil if the call's timeout applies.

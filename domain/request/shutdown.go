@@ -60,15 +60,15 @@ func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, 
 // checkPendingChanges refuses a document that expects a configuration which its own shutdown would change. An unreadable host
 // proves nothing.
 func (d *Desk) checkPendingChanges(ctx context.Context, doc signedop.Document) error {
-	if doc.Expect.Digest == "" {
+	if doc.Expect.Digest == "" || doc.SetAside != "" { // the recycle bin has its own checks
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	seen, err := observe(ctx, d.cfg.Host, keeper.MarkIntent(doc.Target)) // which reads pending changes
-	if err == nil && len(seen.Config.Pending) > 0 {
+	if err == nil && len(seen.Config.PendingUntilStop) > 0 {
 		return refused(reasonNotNow, "", "the request expects the guest's exact configuration, but the shutdown would apply "+
-			"pending changes (%s): revert them, or stop the guest first", strings.Join(seen.Config.Pending, ", "))
+			"pending changes (%s): revert them, or stop the guest first", strings.Join(seen.Config.PendingUntilStop, ", "))
 	}
 	return nil
 }

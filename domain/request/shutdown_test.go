@@ -461,7 +461,7 @@ func TestStrictRequestIsRefusedIfItsShutdownChangesTheGuest(t *testing.T) {
 		w := newStopWorld(t)
 		spec := destroyRunning()
 		ask := func(strict bool, pending ...string) error {
-			w.host.Change(105, func(g *op.Observed) { g.Status, g.Config.Pending = "running", pending })
+			w.host.Change(105, func(g *op.Observed) { g.Config.PendingUntilStop = pending })
 			spec.Strict = strict
 			_, err := w.desk.Make(t.Context(), agent, spec)
 			return err

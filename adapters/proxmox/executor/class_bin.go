@@ -74,7 +74,11 @@ func observePending(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if err != nil || !seen.Found {
 		return seen, err
 	}
-	if seen.Config.Pending, err = h.PendingChanges(ctx, seen.Node, *a.Intent.Target.Guest); err != nil {
+	seen.Config.Pending, err = h.PendingChanges(ctx, seen.Node, *a.Intent.Target.Guest)
+	if err == nil && seen.Status != "stopped" && a.Nonce == "" { // only requests need them
+		seen.Config.PendingUntilStop, err = h.PendingOptions(ctx, seen.Node, *a.Intent.Target.Guest)
+	}
+	if err != nil {
 		return op.Observed{}, fmt.Errorf("look for pending changes of %s: %w", a.Intent.Target, err)
 	}
 	return seen, nil

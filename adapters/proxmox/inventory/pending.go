@@ -24,6 +24,19 @@ func (r pendingRow) changes() bool { return len(r.Pending) > 0 || r.Delete != 0 
 // virtual machine has such changes (qemu-server API2/Qemu.pm#update_vm_api). The digest covers them, so the result holds for a
 // write that names a digest which was read earlier.
 func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) ([]string, error) {
+	options, err := cl.PendingOptions(ctx, node, g)
+	if len(options) == 0 {
+		return nil, err
+	}
+	seen := op.Observed{Node: node}
+	if err := cl.ReadStatus(ctx, g, &seen, false); err != nil || seen.Status != "stopped" {
+		return nil, err
+	}
+	return options, nil
+}
+
+// PendingOptions returns the options of a virtual machine that have pending changes, sorted, even if it is running.
+func (cl *Cluster) PendingOptions(ctx context.Context, node string, g op.Guest) ([]string, error) {
 	if g.Type != op.QEMU {
 		return nil, nil
 	}
@@ -36,13 +49,6 @@ func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) 
 		if row.changes() {
 			options = append(options, api.Clip(row.Key))
 		}
-	}
-	if len(options) == 0 {
-		return nil, nil
-	}
-	seen := op.Observed{Node: node}
-	if err := cl.ReadStatus(ctx, g, &seen, false); err != nil || seen.Status != "stopped" {
-		return nil, err
 	}
 	slices.Sort(options)
 	return options, nil
