@@ -40,9 +40,9 @@ function act({ node, type, vmid }, method, path) {
 const isInBin = guest => guest.tags?.includes('recycle-bin');
 
 const actions = [
+  ['Remove', 'DELETE', '?purge=0&destroy-unreferenced-disks=0'],
   ['Start', 'POST', '/status/start'],
   ['Stop', 'POST', '/status/stop'],
-  ['Remove', 'DELETE', '?purge=0&destroy-unreferenced-disks=0'],
 ];
 
 /** @param {Guest} guest */
