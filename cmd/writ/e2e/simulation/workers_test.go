@@ -99,7 +99,7 @@ func chunksOf(all histories) []histories {
 func inProcess(t *testing.T, k kind, seeds ...uint64) (all []outcome) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "outcomes")
-	defer os.Remove(file) // a long run would fill the disk
+	defer func() { _ = os.Remove(file) }() // a long run would fill the disk
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=10m",
 		fmt.Sprintf("-words=%t", *words), fmt.Sprintf("-chunk=%s,%s,%s", k, strings.Trim(fmt.Sprint(seeds), "[]"), file))
 	cmd.Env = tellable(os.Environ())
