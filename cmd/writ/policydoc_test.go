@@ -29,8 +29,7 @@ import (
 // check and the gate, and compare its tables with the program.
 
 const (
-	ordersTable  = "| order | role | asked for by | signed by | the gate |\n| --- | --- | --- | --- | --- |\n"
-	reasonsTable = "| reason | look at |\n| --- | --- |\n"
+	ordersTable = "| order | role | asked for by | signed by | the gate |\n| --- | --- | --- | --- | --- |\n"
 )
 
 var (
@@ -231,15 +230,14 @@ func decided(now time.Time, policy *gate.Policy, site gate.Site, s gate.Submissi
 func TestPolicyDocReasons(t *testing.T) {
 	t.Parallel()
 	page, _ := documentedPolicies(t)
-	_, table, ok := strings.Cut(page, reasonsTable)
-	if !ok {
-		t.Fatal("docs/policy.md has no table of refusals")
+	_, section, _ := strings.Cut(page, "\n## If a writ is refused\n")
+	reasons := regexp.MustCompile("`([a-z-]+)`").FindAllStringSubmatch(section, -1)
+	if len(reasons) == 0 {
+		t.Fatal("docs/policy.md lists no refusals")
 	}
-	for _, row := range tableRows(table) {
-		for _, m := range inBackticks.FindAllStringSubmatch(row[0], -1) {
-			if !gate.Reason(m[1]).Known() {
-				t.Errorf("docs/policy.md explains %s, for which the gate refuses nothing", m[1])
-			}
+	for _, m := range reasons {
+		if !gate.Reason(m[1]).Known() {
+			t.Errorf("docs/policy.md lists %s, for which the gate refuses nothing", m[1])
 		}
 	}
 }
