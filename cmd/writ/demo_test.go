@@ -88,6 +88,8 @@ func TestDemoOutput(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t)
+	// These are meant for another installation, so the demo's processes must not use them.
+	d.Env = append(d.Env, "WRIT_STORE_EMBEDDED_PATH="+t.TempDir(), "WRIT_AGENT=production")
 	out, _ := d.Output() // the exit code is checked below
 	d.wantEnd(console.ExitOK)
 	got := string(out)

@@ -240,7 +240,9 @@ without_approval:
 `)
 	w.token, w.scriptToken = string(writfile.NewNonce()), string(writfile.NewNonce())
 	var config strings.Builder
-	fmt.Fprintf(&config, `agent: %s
+	// Otherwise the process that the demo kills would obey the user's variables, which may name a real ledger or host.
+	fmt.Fprintf(&config, `ignore_environment: true
+agent: %s
 instance: %s
 store:
   embedded: {path: ledger}
