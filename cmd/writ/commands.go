@@ -103,8 +103,8 @@ func newDemoCmd(c *console.Console) *cobra.Command {
 		Short: "See in ten seconds what writ does, on a simulated cluster",
 		Long: `Starts a simulated Proxmox VE cluster and the complete service in this process, connects them over
 HTTP on loopback, and plays ten scenes. Each one ends with claims that are checked against the
-simulated host's own account and the ledger, not against what the service says. The exit code is 0
-if all claims hold.
+simulated host's own account, and against the ledger as an auditor gets it. The exit code is 0 if
+all claims hold.
 
 Nothing stays behind. --keep leaves everything running.`,
 		Args: console.NoArgs,

@@ -6,19 +6,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
-// The demo checks its claims against the simulated host's own account and the ledger, without the service.
+// The demo checks its claims against the simulated host's own account, and against the ledger as an auditor gets it.
 
 // requests returns this scene's requests that would change the host.
 func (w *world) requests() []pvesim.RequestRecord {
@@ -106,58 +109,76 @@ func (w *world) effectsSince(n int) string {
 	return cmp.Or(strings.Join(words, ", "), "nothing")
 }
 
-// onRecord folds an op from the ledger, which checks its chain and transitions.
+// recorded returns the events of the streams that begin with a prefix. It reads the service's export, or the ledger's folder
+// while the service is stopped.
+func (w *world) recorded(ctx context.Context, prefix string) ([]eventstore.Recorded, error) {
+	filter := eventstore.Filter{StreamPrefixes: []string{prefix}}
+	if w.service == nil {
+		store, err := pebblestore.Open(w.path("ledger"), pebblestore.Options{})
+		if err != nil {
+			return nil, err
+		}
+		events, err := collect(store.ReadAll(ctx, eventstore.Cursor{}, filter))
+		return events, errors.Join(err, store.Close())
+	}
+	export, err := w.export(ctx)
+	if err != nil {
+		return nil, err
+	}
+	source, err := audit.OpenExport(bytes.NewReader(export), 0)
+	if err != nil {
+		return nil, err
+	}
+	return collect(source.Events(ctx, filter))
+}
+
+func collect(events iter.Seq2[eventstore.Recorded, error]) (all []eventstore.Recorded, _ error) {
+	for e, err := range events {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+// opsOnRecord folds all ops in the ledger, which checks their chains and transitions.
+func (w *world) opsOnRecord(ctx context.Context) (map[op.Nonce]op.Op, error) {
+	events, err := w.recorded(ctx, op.StreamPrefix)
+	ops := make(map[op.Nonce]op.Op)
+	for _, e := range events {
+		n, _ := op.NonceOfStream(string(e.Stream)) // with a wrong nonce, the chain doesn't hold
+		o, ok := ops[n]
+		if !ok {
+			o = op.New(w.site.Ledger, n)
+		}
+		if err := o.Apply(journal.RecordOf(e)); err != nil {
+			return nil, err
+		}
+		ops[n] = o
+	}
+	return ops, err
+}
+
+// onRecord returns one op, which is empty if the ledger doesn't have it.
 func (w *world) onRecord(ctx context.Context, n op.Nonce) (op.Op, error) {
-	return journal.LoadOp(ctx, w.ledger, eventstore.LedgerID(w.site.Ledger), n)
+	ops, err := w.opsOnRecord(ctx)
+	return ops[n], err
 }
 
 // events returns the types of an op's events.
-func (w *world) events(ctx context.Context, n op.Nonce) ([]string, error) {
-	var types []string
-	for e, err := range w.ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
-		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+func (w *world) events(ctx context.Context, n op.Nonce) (types []string, _ error) {
+	events, err := w.recorded(ctx, n.Stream())
+	for _, e := range events {
 		types = append(types, e.Type)
 	}
-	return types, nil
-}
-
-// opsOnRecord returns all ops in the ledger.
-func (w *world) opsOnRecord(ctx context.Context) ([]op.Op, error) {
-	var nonces []op.Nonce
-	for e, err := range w.ledger.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
-		if err != nil {
-			return nil, err
-		}
-		if n, ok := op.NonceOfStream(string(e.Stream)); ok && e.Revision == 0 {
-			nonces = append(nonces, n)
-		}
-	}
-	ops := make([]op.Op, 0, len(nonces))
-	for _, n := range nonces {
-		o, err := w.onRecord(ctx, n)
-		if err != nil {
-			return nil, err
-		}
-		ops = append(ops, o)
-	}
-	return ops, nil
+	return types, err
 }
 
 // refusals returns the reasons of recorded refusals, oldest first.
-func (w *world) refusals(ctx context.Context) ([]string, error) {
-	var reasons []string
-	for e, err := range w.ledger.ReadStream(ctx, eventstore.StreamID(op.GateStream(w.instance)), 0) {
-		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+func (w *world) refusals(ctx context.Context) (reasons []string, _ error) {
+	events, err := w.recorded(ctx, op.GateStream(w.instance))
+	for _, e := range events {
 		if e.Type != op.TypeRefused {
 			continue
 		}
@@ -167,7 +188,7 @@ func (w *world) refusals(ctx context.Context) ([]string, error) {
 		}
 		reasons = append(reasons, r.Reason)
 	}
-	return reasons, nil
+	return reasons, err
 }
 
 // signersOnRecord verifies an op's recorded writ, using only public keys, and returns the signers' names.
@@ -214,9 +235,4 @@ func tamper(raw []byte, was, becomes string) ([]byte, error) {
 	}
 	env.Payload = changed
 	return op.Marshal(env)
-}
-
-type ledgerReader interface {
-	eventstore.Reader
-	eventstore.Subscriber
 }

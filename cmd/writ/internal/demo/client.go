@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -114,20 +114,16 @@ func (w *world) signers(names ...string) []signedop.Signer {
 // follow shows an op's events until its attempt ends. The channel delivers nil, or the error.
 func (w *world) follow(ctx context.Context, n op.Nonce) <-chan error {
 	done := make(chan error, 1)
-	filter := eventstore.Filter{StreamPrefixes: []string{n.Stream()}}
+	service := client.Client{URL: w.base, Token: w.token}
 	go func() {
-		for notice, err := range w.ledger.Subscribe(ctx, eventstore.Cursor{}, filter) {
+		for got, err := range service.Events(ctx, client.EventQuery{Streams: []string{n.Stream()}}) {
 			if err != nil {
 				done <- err
 				return
 			}
-			if notice.Kind != eventstore.NewEvent {
+			e, ok := got.Value.(op.Event)
+			if !ok {
 				continue
-			}
-			e, err := op.Decode(notice.Event.Type, notice.Event.Data)
-			if err != nil {
-				done <- err
-				return
 			}
 			w.show.event(e)
 			switch e.(type) {

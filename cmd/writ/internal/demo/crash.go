@@ -43,7 +43,7 @@ func sceneCrash() scene {
 			if err := w.killDuringLaunch(ctx, doc, writ); err != nil {
 				return err
 			}
-			if err := w.onDisk(func() error { atKill, err = w.events(ctx, doc.Nonce); return err }); err != nil {
+			if atKill, err = w.events(ctx, doc.Nonce); err != nil {
 				return err
 			}
 			if err := w.startService(ctx); err != nil {

@@ -93,6 +93,23 @@ func TestDemoClaimsCanFail(t *testing.T) {
 	}
 }
 
+// The claims get no more access to the ledger than any client of the service.
+func TestClaimsNeedValidToken(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	leavesNothing(t)
+	s := allScenes()[1]
+	play := s.play
+	s.play = func(ctx context.Context, w *world) error {
+		defer func() { w.token = "unknown" }()
+		return play(ctx, w)
+	}
+	c := &console.Console{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Now: time.Now}
+	err := playScenes(t.Context(), c, Options{Listen: "127.0.0.1:0"}, []scene{s})
+	if err == nil || !strings.Contains(err.Error(), "check the claims: export the ledger: 401") {
+		t.Errorf("got %v, want the service to refuse the export", err)
+	}
+}
+
 // destroyBehind destroys a guest without the service.
 func destroyBehind(vmid int) func(context.Context, *world) error {
 	return func(_ context.Context, w *world) error {

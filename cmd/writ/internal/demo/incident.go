@@ -86,17 +86,14 @@ func sceneReused() scene {
 			return nil
 		},
 		claims: func(ctx context.Context, w *world) ([]claim, error) {
-			o, err := w.onRecord(ctx, late.Nonce)
-			if err != nil {
-				return nil, err
-			}
-			ended := o.State.String()
-			if o.Failed != nil {
-				ended = fmt.Sprintf("%s, effect %s, sent: %t", o.Failed.Kind, o.Failed.Effect, o.Launching != nil)
-			}
 			ops, err := w.opsOnRecord(ctx)
 			if err != nil {
 				return nil, err
+			}
+			o := ops[late.Nonce]
+			ended := o.State.String()
+			if o.Failed != nil {
+				ended = fmt.Sprintf("%s, effect %s, sent: %t", o.Failed.Kind, o.Failed.Effect, o.Launching != nil)
 			}
 			var ordered []string // under the standing order
 			for _, o := range ops {
@@ -250,7 +247,7 @@ func countDestroyed(sim *pvesim.Sim) int {
 // sceneAccount compares the whole ledger with the host's account while the service is stopped,
 // and then restarts the service.
 func sceneAccount() scene {
-	var ops []op.Op
+	var ops map[op.Nonce]op.Op
 	var again answer
 	return scene{
 		title: "Comparing the ledger with the host, and a restart",
@@ -260,7 +257,7 @@ func sceneAccount() scene {
 			if err := w.stopService(ctx); err != nil {
 				return err
 			}
-			if err := w.onDisk(func() error { ops, err = w.opsOnRecord(ctx); return err }); err != nil {
+			if ops, err = w.opsOnRecord(ctx); err != nil {
 				return err
 			}
 			w.show.say("on disk: %d ops; on the host: %d machines destroyed", len(ops), countDestroyed(w.sim))

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -57,7 +57,7 @@ func sceneUnsigned() scene {
 			if err != nil {
 				return nil, err
 			}
-			ops = slices.DeleteFunc(ops, func(o op.Op) bool { return o.Started == nil || o.Started.Target.Guest.VMID != 105 })
+			maps.DeleteFunc(ops, func(_ op.Nonce, o op.Op) bool { return o.Started == nil || o.Started.Target.Guest.VMID != 105 })
 			reasons, err := w.refusals(ctx)
 			if err != nil {
 				return nil, err

@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -16,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -33,7 +31,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// A world is a simulated cluster, a service, the signers, and the ledger.
+// A world is a simulated cluster, a service, and the signers.
 type world struct {
 	Options
 
@@ -41,7 +39,6 @@ type world struct {
 	sim      *pvesim.Sim
 	server   *pvesim.Server
 	host     *proxmox.Host // for signers
-	ledger   ledgerReader
 	site     gate.Site
 	instance string
 	base     string // URL of the service
@@ -301,7 +298,6 @@ func (w *world) startService(ctx context.Context) error {
 	}
 	w.service = s
 	w.base = s.URL
-	w.ledger = s.Store
 	if net.ParseIP(host).IsUnspecified() {
 		w.base = "http://" + net.JoinHostPort("127.0.0.1", port)
 	}
@@ -319,18 +315,6 @@ func (w *world) stopService(ctx context.Context) error {
 	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
 	defer cancel()
 	err := w.service.Stop(stopping)
-	w.service, w.ledger = nil, nil
+	w.service = nil
 	return err
-}
-
-// onDisk reads the ledger's folder while no service is running.
-func (w *world) onDisk(read func() error) error {
-	store, err := pebblestore.Open(w.path("ledger"), pebblestore.Options{})
-	if err != nil {
-		return err
-	}
-	w.ledger = store
-	err = read()
-	w.ledger = nil
-	return errors.Join(err, store.Close())
 }
