@@ -47,6 +47,18 @@ func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	return why
 }
 
+// protected says what to do about a guest's protection. Removing that of the recycle bin would keep the guest.
+func protected(in op.Intent, seen op.Observed) string {
+	if seen.InBin == "" || in.Target.Guest == nil {
+		return "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"
+	}
+	advice := "keep it first (writ keep %[1]s)"
+	if in.Class == op.GuestDestroy {
+		advice = "keep it (writ keep %[1]s), or have it destroyed now (writ bin destroy %[1]s)"
+	}
+	return "the guest is in the recycle bin: " + fmt.Sprintf(advice, fmt.Sprintf("--%s %d", seen.Type, seen.VMID))
+}
+
 // obstacle returns how the target fails a condition, and what to do; empty if it meets it.
 func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	failIf := func(broken bool, field, format string, args ...any) op.Obstacles {
@@ -57,8 +69,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	}
 	switch c {
 	case class.Unprotected:
-		return failIf(seen.Protection, op.FieldProtection,
-			"the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
+		return failIf(seen.Protection, op.FieldProtection, "%s", protected(in, seen))
 	case class.Unlocked:
 		return failIf(seen.Lock != "", op.FieldLock, "%s", locked(seen))
 	case class.UnlockedOrAsleep:

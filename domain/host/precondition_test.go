@@ -63,6 +63,24 @@ func TestGuestInRecycleBinForAnotherRequest(t *testing.T) {
 	}
 }
 
+// Removing the protection would keep the guest, so that is the wrong advice for a file that destroys it.
+func TestObstacleNamesWaysOutOfRecycleBin(t *testing.T) {
+	for class, want := range map[op.Class]string{
+		op.GuestDestroy:     "keep it (writ keep --qemu 105), or have it destroyed now (writ bin destroy --qemu 105)",
+		op.RestoreOverwrite: "keep it first (writ keep --qemu 105)",
+	} {
+		in := op.Intent{Class: class, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
+		seen := op.Observed{
+			Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped",
+			NodeOnline: true, Quorate: true, Protection: true, InBin: "1f2e3d4c",
+		}
+		got := host.Unmet(in, signedop.Document{}, seen)
+		if i := got.Index(op.FieldProtection); i < 0 || !strings.HasSuffix(got[i].Text, want) {
+			t.Errorf("%s: got %q, want %q", class, got, want)
+		}
+	}
+}
+
 func TestUnnamedGuestIsNamedInRecycleBin(t *testing.T) {
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
 	seen := op.Observed{

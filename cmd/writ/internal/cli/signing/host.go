@@ -75,22 +75,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 	if postDated := !d.SignedAt.IsZero(); postDated { // a file can't prove which unread guests its signers were shown
 		obstacles = append(obstacles, host.UnshownUnread(*d, seen, nil)...)
 	}
-	return withBinAdvice(obstacles, d.Intent(), seen).Strings(), err
-}
-
-// withBinAdvice replaces the advice to remove a protection that belongs to the recycle bin.
-func withBinAdvice(obstacles op.Obstacles, in op.Intent, seen op.Observed) op.Obstacles {
-	i := obstacles.Index(op.FieldProtection)
-	if i < 0 || seen.InBin == "" || in.Target.Guest == nil {
-		return obstacles
-	}
-	guest := fmt.Sprintf("--%s %d", seen.Type, seen.VMID)
-	advice := "keep it first (writ keep " + guest + ")"
-	if in.Class == op.GuestDestroy {
-		advice = "keep it (writ keep " + guest + "), or have it destroyed now (writ bin destroy " + guest + ")"
-	}
-	obstacles[i] = op.Obstaclef(op.FieldProtection, "the guest is in the recycle bin: %s", advice)
-	return obstacles
+	return obstacles.Strings(), err
 }
 
 // findGuest makes the guest that the argument names the target, if there is an argument.

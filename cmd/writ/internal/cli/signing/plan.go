@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -83,13 +82,6 @@ func (a *app) plan(ctx context.Context, from pvehost.Flags, in op.Intent) error 
 	p, err := host.Plan(ctx, in)
 	if err != nil {
 		return err
-	}
-	if p.Obstacles.Has(op.FieldProtection) {
-		seen, err := request.ReadTarget(ctx, host, in)
-		if err != nil {
-			return err
-		}
-		p.Obstacles = withBinAdvice(p.Obstacles, in, seen)
 	}
 	return a.Show(ops.PlanOf(p), func(w io.Writer) { writfile.ShowPlan(console.SafeWriter{W: w}, p) })
 }
