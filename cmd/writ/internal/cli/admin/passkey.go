@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,13 +33,13 @@ The person's own page shows the number. Hear it from them in person or on the ph
 maker of the passkey can sign in their name.`,
 		Example: `  writ passkey confirm carol 4719-0362`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 {
+			if len(args) != 2 && len(args) != 3 { // the page shows the number with a space
 				return console.Usagef("name the person and the number on their page, such as: writ passkey confirm carol 4719-0362")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.confirmPasskey(cmd.Context(), path, o, args[0], args[1])
+			return a.confirmPasskey(cmd.Context(), path, o, args[0], strings.Join(args[1:], "-"))
 		},
 	}
 	config.RegisterFlag(cmd.Flags(), &path)
