@@ -61,8 +61,9 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	bob.clicks("Sign in")
 	bob.sees("wiki")
 	bob.enrols()
-	number := get[string](bob, `document.querySelector('.number').innerText.replace(" ", "-")`)
-	if code, said := writtest.Run(t, admin.Commands, "passkey", "confirm", "bob", number, "--config", kept.Config); code != console.ExitOK {
+	number := strings.Fields(get[string](bob, `document.querySelector('.number').innerText`)) // typed as the page shows it
+	confirm := append([]string{"passkey", "confirm", "--config", kept.Config, "bob"}, number...)
+	if code, said := writtest.Run(t, admin.Commands, confirm...); code != console.ExitOK {
 		t.Fatal(said)
 	}
 	bob.open("/")
@@ -78,17 +79,25 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	alice.sees("wiki is back")
 	click("Remove wiki")
 	alice.until("wiki is in the recycle bin again", `() => `+inBin)
+	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
+	if code, said := writtest.Run(t, commands, "keep", "wiki", "--url", kept.URL, "--token-file", kept.TokenFile); code != console.ExitOK {
+		t.Fatal(said)
+	}
+	alice.until("wiki has left the recycle bin", `() => !`+inBin)
+	click("Remove wiki")
+	alice.until("the shell's keep was alice's own", `() => `+inBin)
 	click("Start old-shop")
 	alice.until("old-shop is kept", `() => !document.querySelector('[aria-label="Protection of old-shop"]')`)
 
 	click("Remove sandbox")
 	alice.sees("waiting for approval")
 	const reason = "ask <legal@example.org> first"
-	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
-	code, said := writtest.Run(t, commands, "decline", "sandbox", "--reason", reason, "--url", kept.URL, "--token-file", kept.TokenFile)
-	if code != console.ExitOK {
-		t.Fatal(said)
-	}
+	bob.open("/")
+	bob.clicks("sandbox")
+	bob.clicks("Decline")
+	bob.fills("Reason", reason)
+	bob.clicks("Decline for good")
+	bob.sees("declined")
 	click("Remove sandbox")
 	alice.until("the refusal has the whole reason", `() => document.querySelector('[role=alert]').innerText.includes("`+reason+`")`)
 

@@ -181,7 +181,7 @@ func (s *show) keeping(w *world, p playground) {
 		return
 	}
 	s.printf("  folder   %s (removed at the end)\n", w.dir)
-	s.printf("  service  %s, bearer token in api-token, API description at /openapi.json\n", w.base)
+	s.printf("  service  %s, alice's token in api-token, API description at /openapi.json\n", w.base)
 	s.printf("  gateway  %s, the cluster's API for tools: destructive calls wait for approval\n", w.service.GatewayURL)
 	s.printf("  cluster  %s, its record of changes is at /sim/effects (curl --cacert ca.pem)\n\n", w.server.URL)
 	s.waiting()

@@ -247,7 +247,6 @@ policy: {path: policy.yaml}
 listen: %s
 tokens_file: tokens.yaml
 tokens:
-  - {name: client, sha256: %s, scopes: [submit, read, void, request, backup]}
   - {name: cleanup, sha256: %s, scopes: [request], owner: alice}
 host:
   proxmox:
@@ -258,14 +257,17 @@ host:
     password_file: pve-password
     ca_file: ca.pem
     nodes:
-`, agent, w.instance, w.Listen, op.DigestOf([]byte(w.token)), op.DigestOf([]byte(w.scriptToken)),
+`, agent, w.instance, w.Listen, op.DigestOf([]byte(w.scriptToken)),
 		w.server.URL, simcluster.TokenID, simcluster.ServiceUser)
 	for node, url := range w.server.URLs {
 		fmt.Fprintf(&config, "      %s: %s\n", node, url)
 	}
 	config.WriteString("serve:\n  proxmox_listen: 127.0.0.1:0\n") // at the end: the playground adds to it
+	// The token is alice's, so that a keep in the shell is her own, and she can click Remove again at once.
+	tokens := fmt.Sprintf("tokens:\n  - {name: alice, owner: alice, sha256: %s, created: %s, scopes: [%s]}\n",
+		op.DigestOf([]byte(w.token)), w.show.now().UTC().Format(time.RFC3339), "submit, read, void, request, resolve, backup")
 	for name, text := range map[string]string{
-		"policy.yaml": policy.String(), "writ.yaml": config.String(), "api-token": w.token + "\n",
+		"policy.yaml": policy.String(), "writ.yaml": config.String(), "tokens.yaml": tokens, "api-token": w.token + "\n",
 	} {
 		if err := files.WriteNew(w.path(name), []byte(text), 0o600); err != nil {
 			return err
