@@ -130,7 +130,7 @@ func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
 	})
 }
 
-// rsyslog runs Debian's with the configuration of docs/operations.md.
+// rsyslog runs Debian's with the manual's example.
 type rsyslog struct {
 	t         *testing.T
 	conf, out string
@@ -141,12 +141,10 @@ type rsyslog struct {
 func newRsyslog(t *testing.T) *rsyslog {
 	t.Helper()
 	dir := t.TempDir()
-	page, err := os.ReadFile("../../../../docs/operations.md")
+	example, err := os.ReadFile("../../../../docs/examples/rsyslog.conf")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(page), "<!-- tested with Debian's rsyslog -->\n```\n")
-	text, _, ok := strings.Cut(rest, "```")
 	cert := httptest.NewTLSServer(nil)
 	defer cert.Close()
 	public := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate().Raw}))
@@ -156,13 +154,13 @@ func newRsyslog(t *testing.T) *rsyslog {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text = strings.NewReplacer("/etc/rsyslog.d", dir, "/var/log", dir, `port="6514"`, `address="127.0.0.1" port="`+r.port+`"`).Replace(text)
+	local := strings.NewReplacer("/etc/rsyslog.d", dir, "/var/log", dir, `port="6514"`, `address="127.0.0.1" port="`+r.port+`"`)
 	for name, data := range map[string]string{
 		"ca.pem": public, "cert.pem": public,
-		"key.pem": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), "conf": text,
+		"key.pem": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})), "conf": local.Replace(string(example)),
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(data), 0o600); err != nil || !ok {
-			t.Fatal("docs/operations.md has no configuration of rsyslog, or ", err)
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(data), 0o600); err != nil {
+			t.Fatal(err)
 		}
 	}
 	t.Cleanup(r.kill)
