@@ -6,6 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -164,7 +166,24 @@ func (p *person) seesNo(texts ...string) {
 func (p *person) reads() string { return get[string](p, `document.body.innerText`) }
 
 // clicks on the button or link with this text, once it is there and can be hit.
+// A late answer of the service can move the button between aim and click. Such a click has no effect, and is repeated.
 func (p *person) clicks(text string) {
+	p.t.Helper()
+	for range 10 {
+		p.clicksOnce(text)
+		var missed bool
+		p.until("knows whether the click has hit", `() => ({missed: self.missed === true})`, func(got json.RawMessage) error {
+			return json.Unmarshal(got, &struct{ Missed *bool }{&missed})
+		})
+		if !missed {
+			return
+		}
+		p.t.Logf("a click has missed %q", text)
+	}
+	p.t.Fatalf("every click has missed %q. On the page:\n%s", text, p.reads())
+}
+
+func (p *person) clicksOnce(text string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("clicks on %q", text), `() => {
 		const it = [...document.querySelectorAll('button, a, summary, label, [role=button]')]
@@ -174,7 +193,15 @@ func (p *person) clicks(text string) {
 		it.scrollIntoView({block: 'center', behavior: 'instant'})
 		const r = it.getClientRects()[0], x = r.x + r.width / 2, y = r.y + r.height / 2
 		const top = document.elementFromPoint(x, y)
-		return top && (it.contains(top) || top.contains(it)) ? {x, y} : false
+		if (!top || !(it.contains(top) || top.contains(it))) return false
+		self.missed = true
+		removeEventListener('click', self.checkAim, true)
+		self.checkAim = event => {
+			self.missed = event.target !== top && !it.contains(event.target)
+			if (self.missed) { event.preventDefault(); event.stopImmediatePropagation() }
+		}
+		addEventListener('click', self.checkAim, {capture: true, once: true})
+		return {x, y}
 	}`, func(at json.RawMessage) error {
 		var point struct{ X, Y float64 }
 		if err := json.Unmarshal(at, &point); err != nil {
@@ -182,6 +209,29 @@ func (p *person) clicks(text string) {
 		}
 		return chromedp.Do(p.ctx, chromedp.MouseClickXY(point.X, point.Y))
 	})
+}
+
+func TestClickFollowsButtonThatMoves(t *testing.T) {
+	chromium(t)
+	t.Parallel()
+	// The page swaps its buttons as soon as the person has aimed.
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `<!doctype html><p id="log">hit:</p>
+			<button onclick="log.append(' right')">right</button><button id="other" onclick="log.append(' wrong')">wrong</button>
+			<script>document.elementFromPoint = (x, y) => {
+				delete document.elementFromPoint
+				const top = document.elementFromPoint(x, y)
+				log.after(other)
+				return top
+			}</script>`)
+	}))
+	t.Cleanup(site.Close)
+	p := newPerson(t, site.URL)
+	p.open("/")
+	p.clicks("right")
+	if got := get[string](p, `log.innerText`); got != "hit: right" {
+		t.Errorf("got %q, want one click, on the right button", got)
+	}
 }
 
 // fills in the field whose label begins with this text. In a list it chooses what begins with the value.
