@@ -85,6 +85,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"no: interrupted tool", "1 sign:60 stop-delayed:4"},
 		{"no: new order without a recycle bin", "1 no-bin:0 remove:0 refuse:12 request:1 approve:1"},
 		{"no: election", "2 sign:0 remove:0 election:33 election:34 election:35"},
+		{"no: void before the views are back", "2 add-client:367975 election:265541"},
 		{"lock: shutdown waits for a backup", "2 shut-down:144144 wait-out:0"},
 		{"lock: guest is already off", "1 shut-down:145"},
 		{"lock: backup on its day", "1 sign:0 remove:0 backup-lock:0"},

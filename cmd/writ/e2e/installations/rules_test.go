@@ -183,7 +183,8 @@ func (w *world) noDuringElection(d *dice) bool {
 	time.AfterFunc(lasts, db.Heal)
 	w.interrupted()
 	done := step(w, d)
-	if done && strings.Contains(w.outputs[len(w.outputs)-1].text, "unavailable: ") {
+	// A no that has worked may still mention a list that is unavailable.
+	if done && !w.lastAnswer.ok() && strings.Contains(w.lastAnswer.text, "unavailable: ") {
 		w.breach("law 1, election", "the no has failed")
 	}
 	clocktest.Pass(lasts + settling)

@@ -183,7 +183,7 @@ func (w *world) run(person, command string, args ...string) answer {
 	w.say("%s: writ %s", person, strings.ReplaceAll(line, "\n", ""))
 	w.detail("%s", a.text)
 	w.actedAt = time.Now()
-	w.outputs = append(w.outputs, message{time.Now(), a.text})
+	w.outputs, w.lastAnswer = append(w.outputs, message{time.Now(), a.text}), a
 	return a
 }
 
