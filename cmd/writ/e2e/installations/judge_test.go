@@ -37,10 +37,10 @@ type knowledge struct {
 	isOldCopy  bool                  // an older ledger is in use, and people have yet to see what it has lost
 	replacedAt time.Time             // when an older ledger last replaced it
 	outputs    []message             // of people's commands
-	lastAnswer answer
-	effects    int       // the last effect on the host that was judged
-	actedAt    time.Time // when the last step other than waiting ended
-	isOver     bool      // the history has had its last step
+	lastAnswer answer                // of the last of those commands
+	effects    int                   // the last effect on the host that was judged
+	actedAt    time.Time             // when the last step other than waiting ended
+	isOver     bool                  // the history has had its last step
 
 	calls     []sentCall
 	seenWaits map[string]seenWait // by nonce
