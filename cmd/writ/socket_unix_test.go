@@ -83,7 +83,8 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 		}
 	}
 	var out strings.Builder
-	code := run(t.Context(), []string{"passkey", "confirm", "ben", made.Number}, nil, &out, &out)
+	quoted := strings.ReplaceAll(made.Number, "-", " ") // as the page shows it
+	code := run(t.Context(), []string{"passkey", "confirm", "ben", quoted}, nil, &out, &out)
 	if code != 0 || !strings.Contains(out.String(), "ben holds no role") {
 		t.Errorf("passkey confirm: exit code %d: %s", code, &out)
 	}

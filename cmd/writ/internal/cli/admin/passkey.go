@@ -39,7 +39,8 @@ maker of the passkey can sign in their name.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.confirmPasskey(cmd.Context(), path, o, args[0], strings.Join(args[1:], "-"))
+			number := strings.ReplaceAll(strings.Join(args[1:], " "), " ", "-")
+			return a.confirmPasskey(cmd.Context(), path, o, args[0], number)
 		},
 	}
 	config.RegisterFlag(cmd.Flags(), &path)
