@@ -292,8 +292,11 @@ func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error
 		return err
 	}
 	storages, lacking, err := g.cfg.ArchiveStorages(r.Context(), in.Target.Node, in.Params.Archive)
-	if err != nil || len(storages) == 0 {
-		g.cfg.Log.Warn("the storages in a backup can't be read", "archive", in.Params.Archive, "err", err)
+	if err != nil {
+		why := fmt.Sprintf("the backup can't be read: %v; to try the restore anyway, choose a storage", err)
+		return &Refusal{Status: http.StatusBadRequest, Text: why}
+	}
+	if len(storages) == 0 {
 		const why = "choose a storage for the restore: the backup doesn't say where its disks were"
 		return &Refusal{Status: http.StatusBadRequest, Text: why}
 	}

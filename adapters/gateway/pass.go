@@ -85,6 +85,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		return
 	}
 	if v.Adds != "" {
+		c.Dropped = v.Drops(c)
 		setParam(r, c, v.Adds)
 	}
 	at, changes := changedBy(c)

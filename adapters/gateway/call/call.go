@@ -15,6 +15,8 @@ type Call struct {
 	Format Format
 	// Params come from the query and the body, not from the path.
 	Params Params
+	// Dropped is the retention that the caller sent, if the gateway has turned it off. It is only for the record.
+	Dropped Params
 }
 
 // Reads reports whether the call changes nothing.

@@ -27,7 +27,7 @@ func (m matched) hostCall(restarted ...int) Verdict {
 			form[name] = m.Params[name]
 		case !MayBeSigned(name) && (name != "command" || !isNodeCommand(m.Params.Get(name))):
 			return refuse("%s: this call needs approval, and its value may be secret, "+
-				"so writ can't show it to approvers: set it in a call of its own", clip(name))
+				"so writ can't show it to approvers: %s", clip(name), m.adviceForSecret())
 		case (name == "content" || name == "nodes") && len(m.Params[name]) == 1: // the page repeats the host's random order
 			form.Set(name, strings.Join(slices.Sorted(strings.SplitSeq(m.Params.Get(name), ",")), ","))
 		default:
@@ -52,6 +52,20 @@ func (m matched) hostCall(restarted ...int) Verdict {
 	}
 	in.Target = c.Target()
 	return Verdict{Kind: Orders, Intent: in}
+}
+
+// adviceForSecret says how to split a call that needs approval and has a secret. The host tests the password of a new storage, so
+// that can't follow later.
+func (m matched) adviceForSecret() string {
+	switch {
+	case m.Path != "/storage":
+		return "set it in a call of its own"
+	case m.Params.Has("maxfiles"), m.Params.Has("prune-backups") && m.Params.Get("prune-backups") != "keep-all=1":
+		return "add the storage without its retention (prune-backups), and set that afterwards"
+	}
+
+	return "a backup job or a node's defaults would prune there, so add the storage without backups as its content " +
+		"(for a backup server, content=none), and change that afterwards"
 }
 
 // needsApproval is the rule for calls that always need approval.

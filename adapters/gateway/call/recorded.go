@@ -68,6 +68,9 @@ func (c Call) Recorded(old map[string]string) []change.Param {
 			all = append(all, change.Param{Name: name, Old: value(before)})
 		}
 	}
+	for name := range c.Dropped {
+		all = append(all, change.Param{Name: name + droppedMark, Value: value(c.Dropped.Get(name))})
+	}
 	slices.SortFunc(all, func(a, b change.Param) int { return strings.Compare(a.Name, b.Name) })
 	all = slices.CompactFunc(all, func(a, b change.Param) bool { return a.Name == b.Name })
 	if size > maxValues {
@@ -76,6 +79,25 @@ func (c Call) Recorded(old map[string]string) []change.Param {
 		}
 	}
 	return all[:min(len(all), maxParams)]
+}
+
+// droppedMark follows the name of a dropped parameter on record. Callers can't forge it, because it doesn't match paramName.
+const droppedMark = " (dropped by writ)"
+
+// Drops returns the parameters by which a call asks for pruning, if the verdict turns that off.
+func (v Verdict) Drops(c Call) Params {
+	if v.Adds != keepAll && v.Adds != removeNone {
+		return nil
+	}
+
+	dropped := Params{}
+	for name, off := range map[string]string{"prune-backups": "keep-all=1", "maxfiles": "0", "remove": "0"} {
+		if c.Params.Has(name) && c.Params.Get(name) != off {
+			dropped[name] = c.Params[name]
+		}
+	}
+
+	return dropped
 }
 
 // Changes reports whether a write changes anything. Signing in doesn't, and needs no credential.

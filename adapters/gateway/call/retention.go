@@ -41,12 +41,21 @@ func addsStorage(m matched) Verdict {
 	return m.dependsOnRetention(m.judgeStorage)
 }
 
-// changesStorage needs approval if the storage will keep fewer backups, or show other ones.
+// changesStorage needs approval if the storage will keep fewer backups, or show other ones. It refuses to replace a key.
 func changesStorage(m matched) Verdict {
-	if why := losesKey(m); why.Exists() {
-		return refuse("%s", why)
-	}
-	return m.dependsOnRetention(m.judgeStorage)
+	return m.dependsOnRetention(func(h Host, change retention.Change) Verdict {
+		if m.changesKey() && change.Old["encryption-key"] != "" {
+			return refuse("encryption-key: older backups can't be read without the present key: change it in Proxmox VE itself")
+		}
+
+		return m.judgeStorage(h, change)
+	})
+}
+
+// changesKey reports whether a call sets or deletes a storage's encryption key. The host's page deletes it with every edit of a
+// backup server that has none (pve-manager storage/PBSEdit.js).
+func (m matched) changesKey() bool {
+	return m.Params.Has("encryption-key") || m.lists("delete", "encryption-key")
 }
 
 func (m matched) judgeStorage(h Host, change retention.Change) Verdict {
@@ -62,10 +71,11 @@ func (m matched) judgeStorage(h Host, change retention.Change) Verdict {
 			return v
 		}
 	}
-	// With the digest, the host refuses the call if people have raised the retention since it was read. The digest covers all
+	// With the digest, the host refuses the call if people have raised the retention or added a key since. The digest covers all
 	// storages, so other calls go without it: tools send those in parallel.
 	digest := change.Old["digest"]
-	if change.SetsRule && digest != "" && !m.Params.Has("digest") {
+	needsDigest := change.SetsRule || m.changesKey()
+	if needsDigest && digest != "" && !m.Params.Has("digest") {
 		return Verdict{Kind: Passes, Adds: "digest=" + digest}
 	}
 	return Verdict{Kind: Passes}

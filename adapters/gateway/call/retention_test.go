@@ -244,7 +244,6 @@ func TestStorageIsJudgedByEffectiveRetention(t *testing.T) {
 		{"keep", "prune-backups=keep-last=4", "passes with digest=abc"},
 		{"keep", "prune-backups=keep-last=2", approval},
 		{"keep", "delete=prune-backups", passes}, // every node keeps all
-		{"keep", "prune-backups=keep-last=2&encryption-key=autogen", "refused: encryption-key"},
 		{"plain", "delete=prune-backups&digest=abc", passes},
 		{"plain", "prune-backups=keep-last=3", approval},
 		{"plain", "maxfiles=1", approval},
@@ -297,4 +296,35 @@ func TestJoiningPoolIsJudgedByItsJobs(t *testing.T) {
 		}
 	}
 	host{}.check(t, "PUT", "/pools/shop", "vms=104", "can't read the jobs")
+}
+
+func TestOnlyAnExistingKeyIsGuarded(t *testing.T) {
+	h := newBackupHost(nil)
+	h.cluster.Storages["sealed"] = with(h.cluster.Storages["pbs"], "encryption-key", "1f:2e")
+
+	for form, withoutKey := range map[string]string{
+		"disable=1&delete=fingerprint&delete=encryption-key": "passes with digest=abc",
+		"encryption-key=autogen":                             "passes with digest=abc",
+		"prune-backups=keep-last=2&delete=encryption-key":    approval,
+	} {
+		checkVerdict(t, h, "PUT", "/storage/pbs", form, withoutKey)
+		checkVerdict(t, h, "PUT", "/storage/sealed", form, "refused: encryption-key: older backups")
+	}
+}
+
+func TestAdviceForNewStorageWithSecretsWorks(t *testing.T) {
+	const (
+		server  = "type=pbs&password=hunter2&storage="
+		refusal = "refused: password: this call needs approval, and its value may be secret, so writ can't show it to approvers: "
+	)
+	h := newBackupHost(map[string]retention.Settings{"left": with(pruningJob, "storage", "removed")})
+
+	checkVerdict(t, h, "POST", "/storage", server+"new&prune-backups=keep-daily=7", refusal+"add the storage without its retention")
+	checkVerdict(t, h, "POST", "/storage", server+"new", passes)
+
+	checkVerdict(t, h, "POST", "/storage", server+"removed", refusal+"a backup job")
+	checkVerdict(t, h, "POST", "/storage", server+"removed&content=none", passes)
+
+	h.cluster.Nodes["pve2"] = retention.Settings{"prune-backups": "keep-last=1"}
+	checkVerdict(t, h, "POST", "/storage", server+"new&content=none", passes)
 }

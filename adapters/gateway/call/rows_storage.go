@@ -126,14 +126,6 @@ func formatsBase(m matched) op.Obstacle {
 	return op.Obstacle{}
 }
 
-// losesKey refuses to replace an encryption key: older backups would become unreadable.
-func losesKey(m matched) op.Obstacle {
-	if m.Params.Has("encryption-key") || m.lists("delete", "encryption-key") {
-		return op.Because("encryption-key: older backups can't be read without the present key: change it in Proxmox VE itself")
-	}
-	return op.Obstacle{}
-}
-
 // backsUp keeps older backups. By default, the host deletes them after a new one, so a program could soon replace all good
 // backups.
 //
@@ -186,7 +178,11 @@ func (m matched) mustPrune(h Host) bool {
 	return err == nil && shelf.Full()
 }
 
-const keepAll = "prune-backups=keep-all=1"
+// Either parameter turns pruning off.
+const (
+	keepAll    = "prune-backups=keep-all=1"
+	removeNone = "remove=0"
+)
 
 // inItsMode returns the verdict on a backup that keeps older ones. In stop mode, a running guest needs an order.
 func (m matched) inItsMode(v Verdict) Verdict {
@@ -239,7 +235,7 @@ func (m matched) keepsBackups() Verdict {
 			return Verdict{Kind: Passes, Adds: keepAll}
 		}
 	case p.Get("remove") != "0":
-		return Verdict{Kind: Passes, Adds: "remove=0"}
+		return Verdict{Kind: Passes, Adds: removeNone}
 	}
 	return Verdict{Kind: Passes}
 }

@@ -160,3 +160,21 @@ func TestHostJudgesNotificationModeOfBackupThatPasses(t *testing.T) {
 		alice.wantRefused("POST", backup, form+"newer", "Parameter verification failed")
 	})
 }
+
+func TestRecordShowsDroppedRetention(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		dave := newBackupUser(t)
+
+		for sent, want := range map[string]string{
+			"prune-backups=keep-last%3D1": "prune-backups=keep-all=1 prune-backups (dropped by writ)=keep-last=1",
+			"prune-backups=keep-all%3D1":  "prune-backups=keep-all=1",
+			"remove=1":                    "remove=0 remove (dropped by writ)=1",
+			"remove=0":                    "remove=0",
+		} {
+			dave.call("POST", vzdumpPath, "storage=local&vmid=911&mode=snapshot&"+sent)
+
+			all := passedChanges(dave.w)
+			wantAllIn(t, all[len(all)-1], "mode=snapshot "+want+" storage=local")
+		}
+	})
+}

@@ -233,7 +233,8 @@ var generalRefusals = []refusal{
 	},
 	{
 		call: "A call that needs approval and has a value that may be secret, such as a storage's password",
-		why:  "Signers and the ledger would see it", instead: "Send the secret in a call of its own", says: `its value may be secret`,
+		why:  "Signers and the ledger would see it", says: `its value may be secret`,
+		instead: "Send the secret in a call of its own. Add a new storage without its retention, and set that afterwards",
 	},
 	{
 		call: "Stopping a task that destroys something, or a live restore", why: "It would be left half done",

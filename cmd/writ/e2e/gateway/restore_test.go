@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -80,5 +81,21 @@ func TestUnreadableBackupIsRestoredWithWarning(t *testing.T) {
 		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=911&force=1&storage=local-lvm&archive="+backUp(w, 911).VolID).Text()
 		wantAllIn(t, taskLog(w, upid), "configuration can't be read")
 		wantAllIn(t, w.Approved(w.Requests()[0], upid), "OK")
+	})
+}
+
+func TestRefusalOfUnreadableBackupQuotesHostWithoutSecrets(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t)
+		w.Start()
+		injectFault(w, cluster.Fault{
+			Kind: cluster.FaultAnswer, Path: "/nodes/*/vzdump/extractconfig", Status: 500, Times: -1,
+			Reason: "wrong key - unable to parse config: cipassword hunter2",
+		})
+
+		said := w.Call(w.Gateway, "POST", "/nodes/pve1/qemu", "vmid=911&force=1&archive="+backUp(w, 911).VolID).Status
+		if !strings.Contains(said, "wrong key") || strings.Contains(said, "hunter2") {
+			t.Errorf("got %q, want the host's reason without the password", said)
+		}
 	})
 }
