@@ -69,7 +69,9 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		res.LookAge = age
 		return res
 	case job.Launch:
-		return e.launch(l, c)
+		done := e.launch(l, c)
+		l.launchErr = done.Err
+		return done
 	case job.AskTask:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		t, err := e.cfg.Host.Task(ctx, c.UPID)

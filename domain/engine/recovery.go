@@ -263,6 +263,13 @@ func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) 
 func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 	n := o.Nonce
 	parked := r.parked[n]
+	if parked.attempt != o.Attempt {
+		parked.launchError = ""
+	}
+	if parked.launchError != "" {
+		a.Detail += ". The request ended with: " + parked.launchError
+	}
+
 	parked.answer, parked.attempt = a, o.Attempt
 	parked.tries++
 	backoff := backoffMin

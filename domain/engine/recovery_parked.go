@@ -24,6 +24,23 @@ type parkedOp struct {
 	retryAt time.Time
 	target  string // blocked while the op's request may still act
 	alarmed bool   // an alarm was raised
+
+	// launchError is what the attempt's request ended with. It proves nothing, so it isn't recorded, and a restart loses it.
+	launchError string
+}
+
+// noteLaunchError keeps the error of a parked op's request, which later recoveries can't learn from the ledger or the host.
+func (r *recovery) noteLaunchError(o *op.Op, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	parked, found := r.parked[o.Nonce]
+	if !found || err == nil {
+		return
+	}
+
+	parked.launchError = journal.FitText(journal.Redacted(o.Nonce, err))
+	r.parked[o.Nonce] = parked
 }
 
 // parkUnreadable parks an op whose stream is corrupt. If it may have sent something, its target is blocked.

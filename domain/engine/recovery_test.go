@@ -198,6 +198,24 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
+func TestUnresolvedOpKeepsTheHostsAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) { return "", errors.New("500 wrong key") }
+		w.host.Fencer = unfenced("no quorum")
+		w.stop()
+		w.start(recovering(w))
+
+		w.engine.RunSignedJob(context.Background(), signed(t, order(web3())))
+		pass(10 * time.Minute)
+
+		left := w.engine.Unresolved()
+		if len(left) != 1 || !strings.Contains(left[0].Detail, "no quorum") || strings.Count(left[0].Detail, "500 wrong key") != 1 {
+			t.Errorf("got %+v, want what recovery has found, and the host's answer once", left)
+		}
+	})
+}
+
 func TestRecoveryTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

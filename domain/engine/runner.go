@@ -25,6 +25,7 @@ type liveJob struct {
 	target     *targetlock.Lock // or a place in the queue for it
 	heldOp     op.Nonce         // see recovery.hold
 	unanswered bool             // the host didn't answer the last question
+	launchErr  error            // of the request, if this job has tried to send it
 
 	look        *host.Look // see withLook
 	secondLooks int        // how many have begun
@@ -146,6 +147,7 @@ func (e *Engine) endJob(l *liveJob) {
 		if l.answer.Outcome == job.Indeterminate && o.Started != nil {
 			// Under the lock, so that Wait finds the op live or parked, and before the target is unlocked.
 			e.recovery.park(&o, l.answer, l.job.MayStillAct(), l.job.Alarm())
+			e.recovery.noteLaunchError(&o, l.launchErr)
 		}
 	}
 	e.mu.Unlock()
