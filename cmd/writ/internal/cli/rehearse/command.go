@@ -7,6 +7,8 @@
 //   - Each change names the guest by more than its number, so the host or the service refuses it if another guest has taken
 //     the number. See host.go and orders.go.
 //   - It destroys nothing itself. It only makes requests, which people approve.
+//
+// A backup is only its own if its notes have the guest's random name. See backup.go.
 package rehearse
 
 import (
@@ -34,6 +36,9 @@ the recycle bin, is kept, gets a snapshot, is rolled back, and is destroyed from
 The running service does that under your policy, so people approve twice: all rollbacks together,
 and all destroys together. A step that the policy doesn't allow is skipped.
 
+With --backups, one more machine is backed up to that storage and restored, and its backup is
+deleted. The same two approvals cover that. Nothing is pruned, and no other backup is touched.
+
 Each step is judged by the host's own state. The table at the end has no names or addresses, so
 you can paste it into a bug report.
 
@@ -52,6 +57,7 @@ type flags struct {
 	config      string
 	node, pool  string
 	storages    []string
+	backups     string
 	noContainer bool
 	wait        time.Duration
 }
@@ -93,6 +99,7 @@ func newCommand(c *console.Console, version string, stepTimeout time.Duration) *
 	fl.StringVar(&f.config, "config", config.DefaultPath(),
 		"configuration file of the service; $"+config.PathVariable+" changes the default")
 	fl.StringSliceVar(&f.storages, "storage", nil, "storages to try, or all (default: ask, or one of each type without a terminal)")
+	fl.StringVar(&f.backups, "backups", "", "also try a backup to this storage, and its restore")
 	fl.StringVar(&f.node, "node", "", "node for the test guests (default: the one whose address writ uses)")
 	fl.StringVar(&f.pool, "pool", "", "resource pool for the test guests, if the policy grants guests by pool")
 	fl.BoolVar(&f.noContainer, "no-container", false, "make no container")
@@ -107,7 +114,7 @@ func (f *flags) check(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("storage") && len(f.storages) == 0 {
 		return console.Usagef("--storage is empty: name a storage, or leave the flag out")
 	}
-	if err := console.NotEmpty(cmd, "node", "pool"); err != nil {
+	if err := console.NotEmpty(cmd, "node", "pool", "backups"); err != nil {
 		return err
 	}
 	return f.login.Check(cmd)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -43,14 +44,23 @@ func (d *drill) play(ctx context.Context) error {
 	d.runStep(ctx, stepBin, "Putting them into the recycle bin. This needs no approval.", d.putInBin)
 	d.runStep(ctx, stepKeep, "Keeping them.", d.keep)
 	d.runStep(ctx, stepSnapshot, "Taking snapshots.", d.snapshot)
+	d.runStep(ctx, stepBackup, "Making the backup.", d.backUp)
 
 	d.runStep(ctx, stepRollback, "Requesting the rollbacks.", d.requestRollback)
-	d.awaitApprovals(ctx, "rollback", "rollbacks")
+	d.runStep(ctx, stepRestore, "Requesting the restore.", d.requestRestore)
+	d.awaitApprovals(ctx, stepRollback, stepRestore)
 	d.runStep(ctx, stepRollback, "Waiting for the rollbacks.", d.checkRollback)
+	d.runStep(ctx, stepRestore, "Waiting for the restore.", d.checkRestore)
 
 	d.runStep(ctx, stepDestroy, "Requesting the removal of the test guests.", d.requestDestroy)
-	d.awaitApprovals(ctx, "destroy", "destroys")
+	d.runStep(ctx, stepDelete, "Requesting the deletion of the backup.", d.requestDeletion)
+	d.awaitApprovals(ctx, stepDelete, stepDestroy)
 	d.runStep(ctx, stepDestroy, "Waiting for the destroys.", d.checkDestroy)
+	d.runStep(ctx, stepDelete, "Waiting for the deletion.", d.checkOrRepeatDeletion)
+
+	d.awaitApprovals(ctx, stepDelete) // only if it was repeated
+	d.runStep(ctx, stepDelete, "Waiting for the deletion.", d.checkDeletion)
+
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -87,12 +97,14 @@ func (d *drill) runStep(ctx context.Context, s step, progress string, do func(co
 
 // takesPart reports whether a step is to be done for a guest. If not, it records why.
 func (g *guest) takesPart(s step) bool {
-	if _, settled := g.results[s]; settled || (g.earlier && s != stepDestroy) {
+	_, settled := g.results[s]
+	removes := s == stepDestroy || s == stepDelete
+	if settled || !slices.Contains(g.steps(), s) || (g.earlier && !removes) {
 		return false
 	}
 	why, skips := g.allowed.skips[s]
 	switch {
-	case s == stepDestroy && g.exists: // a guest is removed whatever has happened before
+	case s == stepDestroy && g.exists, s == stepDelete && g.mayHaveBackup(): // they are removed whatever has happened before
 		return true
 	case skips:
 	case g.hasFailed():
@@ -118,12 +130,12 @@ func (g *guest) hasFailed() bool {
 // judge records the result of a step. Details go to standard error, because they can hold names and addresses.
 func (d *drill) judge(g *guest, s step, err error) {
 	if err == nil {
-		if g.pending == nil {
+		if g.pending[s] == nil {
 			g.settle(s, verdict{Result: passed})
 		}
 		return
 	}
-	g.pending = nil
+	delete(g.pending, s)
 	v, ok := errors.AsType[*verdict](err)
 	switch {
 	case ok:
@@ -208,22 +220,37 @@ func (d *drill) snapshot(ctx context.Context, g *guest) error {
 	return err
 }
 
-func (d *drill) requestRollback(ctx context.Context, g *guest) error {
+// makeChangeToUndo changes a guest, so that a rollback or restore has a visible effect.
+func (d *drill) makeChangeToUndo(ctx context.Context, g *guest, s step) error {
 	answer := d.host.changeMemory(ctx, g) // for a container, the host can report an error after it has saved the change
 	config, err := d.host.look(ctx, g)
 	if err != nil {
 		return err
 	}
-	if config.Option("memory") != memoryAfterwards { // the rollback would seem to work without doing anything
-		return cmp.Or[error](answer, failure("the host didn't save the change that the rollback is to undo", ""))
+	if config.Option("memory") != memoryAfterwards {
+		return cmp.Or[error](answer, failure("the host didn't save the change that the "+string(s)+" is to undo", ""))
 	}
+
+	return nil
+}
+
+func (d *drill) requestRollback(ctx context.Context, g *guest) error {
+	if err := d.makeChangeToUndo(ctx, g, stepRollback); err != nil {
+		return err
+	}
+
 	return d.requestApproval(ctx, g, stepRollback, client.Request{
 		Intent: op.Intent{Class: op.SnapshotRollback, Params: op.Params{Snapshot: snapshotName}}, Reason: reasonRollback,
 	})
 }
 
 func (d *drill) checkRollback(ctx context.Context, g *guest) error {
-	if err := d.awaitOp(ctx, g); err != nil {
+	return d.checkUndone(ctx, g, stepRollback, "snapshot")
+}
+
+// checkUndone checks that a step has returned a guest to the state of its source, which is a snapshot or a backup.
+func (d *drill) checkUndone(ctx context.Context, g *guest, s step, source string) error {
+	if err := d.awaitOp(ctx, g, s); err != nil {
 		return err
 	}
 	config, err := d.host.look(ctx, g)
@@ -231,7 +258,7 @@ func (d *drill) checkRollback(ctx context.Context, g *guest) error {
 	case err != nil:
 		return err
 	case config.Option("memory") != memoryInSnapshot:
-		return failure("the guest's configuration on the host is not that of the snapshot", "")
+		return failure("the guest's configuration on the host is not that of the "+source, "")
 	case config.Seen.Lock != "":
 		return failure("the guest is still locked", "")
 	}
@@ -240,11 +267,15 @@ func (d *drill) checkRollback(ctx context.Context, g *guest) error {
 
 // requestDestroy puts a guest into the recycle bin, if the policy has one, and requests that it is destroyed now.
 func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
+	// While a guest is being destroyed from the recycle bin, it is unprotected like a kept one, so its backup can't be deleted.
+	why, skips := g.allowed.skips[stepDestroy]
+	usesBin := g.allowed.hasBin && (skips || g.Backups == "")
+
 	config, err := d.host.look(ctx, g)
-	if err == nil && g.allowed.hasBin && config.Seen.InBin == "" {
+	if err == nil && usesBin && config.Seen.InBin == "" {
 		err = d.putInBin(ctx, g)
 	}
-	if why, skips := g.allowed.skips[stepDestroy]; err == nil && skips {
+	if err == nil && skips {
 		return skip(why, "")
 	}
 	if err == nil {
@@ -261,7 +292,7 @@ func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
 }
 
 func (d *drill) checkDestroy(ctx context.Context, g *guest) error {
-	notDone := d.awaitOp(ctx, g)
+	notDone := d.awaitOp(ctx, g, stepDestroy)
 	err := d.checkGone(ctx, g) // also after a failure, to know what remains
 	if notDone != nil {
 		return notDone
@@ -298,6 +329,8 @@ func deletionAdvice(g *guest) string {
 // tidyUp forgets the guests that are gone, and names those that remain.
 func (d *drill) tidyUp() error {
 	for _, g := range d.guests {
+		d.nameRemainingBackup(g)
+
 		switch {
 		case g.gone:
 			if err := d.record.forget(g.entry); err != nil {

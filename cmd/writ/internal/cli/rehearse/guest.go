@@ -21,6 +21,10 @@ type entry struct {
 	Storage     string                 `json:"storage"`
 	StorageType string                 `json:"storage_type"`
 	At          time.Time              `json:"at"`
+
+	// Backups is the storage for the backup of the machine that is restored. It is empty for all other guests.
+	Backups     string `json:"backups,omitempty"`
+	BackupsType string `json:"backups_type,omitempty"`
 }
 
 // newIdentity draws the name and the MAC address of a test guest.
@@ -38,6 +42,14 @@ func (e entry) is(seen op.Observed) bool { return seen.Found && e.Expect.Mismatc
 
 func (e entry) target() op.Target { return op.Target{Node: e.Node, Guest: &e.Guest} }
 
+func (e entry) steps() []step {
+	if e.Backups != "" {
+		return restoreSteps
+	}
+
+	return steps
+}
+
 func (e entry) String() string { return fmt.Sprintf("%s (%d)", e.Expect.Name, e.Guest.VMID) }
 
 // A guest is a test guest, and what has become of it. Only one goroutine uses it at a time.
@@ -54,7 +66,14 @@ type guest struct {
 	gone    bool     // it was destroyed
 	volumes []string // at the last look
 	inBin   op.Nonce // the request that has put it into the recycle bin
-	pending *requests.OpRequest
+	pending map[step]*requests.OpRequest
+
+	backup        string // the rehearsal's own, at the last look
+	backupUnknown bool   // one may have been made since that look
+}
+
+func newGuest(e entry) *guest {
+	return &guest{entry: e, results: make(map[step]verdict), pending: make(map[step]*requests.OpRequest)}
 }
 
 // settle records the result of a step, unless it has one.

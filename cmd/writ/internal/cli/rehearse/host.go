@@ -16,8 +16,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// This file has every change that the administrator's session makes to a guest: it creates one, takes a snapshot, and sets the
-// memory. None of them takes data away, and the gateway would pass them all.
+// This file has every change that the administrator's session makes to a guest: it creates one, takes a snapshot or a backup,
+// and sets the memory. None of them takes data away, and the gateway would pass them all.
 
 // A host is Proxmox VE, as an administrator sees it.
 type host struct{ setup.Session }
@@ -25,7 +25,7 @@ type host struct{ setup.Session }
 const (
 	guestNotes   = "A test guest of writ rehearse, which also removes it."
 	snapshotName = "rehearsal"
-	// The memory is changed after the snapshot, so that the rollback has something to undo. Both sizes are in MiB.
+	// The memory is changed after the snapshot or backup, so that there is something to undo. Both sizes are in MiB.
 	memoryInSnapshot = "32"
 	memoryAfterwards = "48"
 	machineDisk      = "0.01" // GiB
@@ -154,5 +154,33 @@ func (h host) takeSnapshot(ctx context.Context, g *guest, now time.Time) error {
 	if err := h.As(token).Do(ctx, http.MethodPost, api.GuestPath(g.Node, g.Guest)+"/snapshot", form, &task); err != nil {
 		return err
 	}
+	return h.Await(ctx, g.Node, task)
+}
+
+// backUp makes a backup of a test guest, and prunes nothing.
+//
+// That call accepts no digest, so a guest that takes the number just now gets a backup. The host then writes that guest's name into
+// the notes, so the rehearsal neither restores nor deletes it.
+func (h host) backUp(ctx context.Context, g *guest) error {
+	if _, err := h.look(ctx, g); err != nil {
+		return err
+	}
+
+	form := url.Values{
+		"vmid":           {strconv.Itoa(g.Guest.VMID)},
+		"storage":        {g.Backups},
+		"notes-template": {backupNotes + "{{guestname}}"},
+		// These override the node's defaults.
+		"mode":      {"snapshot"},
+		"remove":    {"0"},
+		"protected": {"0"},
+		"lockwait":  {"1"}, // in minutes; behind another backup, the task would outlast the rehearsal
+	}
+
+	var task string
+	if err := h.Do(ctx, http.MethodPost, "/nodes/"+g.Node+"/vzdump", form, &task); err != nil {
+		return err
+	}
+
 	return h.Await(ctx, g.Node, task)
 }

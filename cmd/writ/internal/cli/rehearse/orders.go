@@ -31,12 +31,18 @@ const (
 	reasonKeep     = "Rehearsal: keep a test guest."
 	reasonRollback = "Rehearsal: roll a test guest back."
 	reasonDestroy  = "Rehearsal: destroy a test guest."
+	reasonRestore  = "Rehearsal: restore a test guest."
+	reasonDelete   = "Rehearsal: delete the backup of a test guest."
 	reasonEnded    = "The rehearsal that requested this has ended."
 )
 
-// request makes a request for a test guest.
+// request makes a request for a test guest, unless the intent names its backup.
 func (d *drill) request(ctx context.Context, g *guest, o client.Request) (*requests.OpRequest, error) {
-	o.Intent.Target, o.Expect, o.Key = g.target(), &g.Expect, rand.Text()
+	o.Key = rand.Text()
+	if o.Intent.Target.Volume == "" {
+		o.Intent.Target, o.Expect = g.target(), &g.Expect
+	}
+
 	return d.post(ctx, func() (*requests.OpRequest, error) { return d.service.API().Request(ctx, o) })
 }
 
@@ -151,22 +157,31 @@ func (d *drill) requestKeep(ctx context.Context, g *guest) error {
 // requestApproval makes a request that people must approve. It expires when the rehearsal stops waiting.
 func (d *drill) requestApproval(ctx context.Context, g *guest, s step, o client.Request) (err error) {
 	o.ValidFor = min(d.flags.wait, g.allowed.lifetimes[s]).Truncate(time.Second).String()
-	g.pending, err = d.request(ctx, g, o)
+	g.pending[s], err = d.request(ctx, g, o)
 	return err
 }
 
-// awaitApprovals asks people for one approval of all pending requests, and waits until they have decided.
-func (d *drill) awaitApprovals(ctx context.Context, one, many string) {
-	var nonces []string
-	for _, g := range d.guests {
-		if g.pending != nil {
-			nonces = append(nonces, g.pending.Nonce)
+// awaitApprovals asks people for one approval of the pending requests of some steps, and waits until they have decided.
+func (d *drill) awaitApprovals(ctx context.Context, of ...step) {
+	var counts, nonces, people []string
+	for _, s := range of {
+		before := len(nonces)
+		for _, g := range d.guests {
+			if r := g.pending[s]; r != nil {
+				nonces = append(nonces, r.Nonce)
+				people = append(people, r.MaySign...)
+			}
+		}
+
+		if n := len(nonces) - before; n > 0 {
+			counts = append(counts, console.Count(n, string(s), string(s)+"s"))
 		}
 	}
 	if len(nonces) == 0 || ctx.Err() != nil {
 		return
 	}
-	d.askPeople(ctx, console.Count(len(nonces), one, many), nonces)
+
+	d.askPeople(ctx, strings.Join(counts, " and "), nonces, people)
 	d.poll(ctx, d.flags.wait, func() bool { return d.peopleHaveDecided(ctx, nonces) })
 }
 
@@ -194,14 +209,12 @@ func lacksApprovals(r *requests.OpRequest) bool {
 	return r.OrderStatus().LacksApprovals()
 }
 
-func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
-	var short, people []string
-	for _, g := range d.guests {
-		if g.pending != nil {
-			short = append(short, fmt.Sprintf("%.8s", g.pending.Nonce))
-			people = append(people, g.pending.MaySign...)
-		}
+func (d *drill) askPeople(ctx context.Context, what string, nonces, people []string) {
+	var short []string
+	for _, n := range nonces {
+		short = append(short, fmt.Sprintf("%.8s", n))
 	}
+
 	slices.Sort(people)
 	d.say("\nPlease approve %s with one signature. Who may: %s.", what, strings.Join(slices.Compact(people), ", "))
 	d.say("  writ approve %s", strings.Join(short, " "))
@@ -218,9 +231,9 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
 }
 
 // awaitOp waits for the operation of a guest's pending request.
-func (d *drill) awaitOp(ctx context.Context, g *guest) error {
-	asked := &requests.OpRequest{Nonce: g.pending.Nonce} // it seems to be waiting, so it is read again
-	g.pending = nil
+func (d *drill) awaitOp(ctx context.Context, g *guest, s step) error {
+	asked := &requests.OpRequest{Nonce: g.pending[s].Nonce} // it seems to be waiting, so it is read again
+	delete(g.pending, s)
 	r, err := d.follow(ctx, asked, hasEnded)
 	if err != nil {
 		return err
@@ -260,7 +273,11 @@ func opFailure(p *route.Problem) error {
 	if p.Effect != "" {
 		codes += ", effect " + p.Effect
 	}
-	return failure("the operation has failed ("+codes+")", p.Detail)
+
+	v := failure("the operation has failed ("+codes+")", p.Detail)
+	v.rejected = p.Reason == string(op.KindRejected)
+
+	return v
 }
 
 // withdrawEarlierRequests withdraws what an interrupted run has asked people to approve. An approved rollback would take its
@@ -272,9 +289,13 @@ func (d *drill) withdrawEarlierRequests(ctx context.Context) {
 	open, err := d.service.OpenRequests(ctx)
 	for _, r := range open {
 		isOwn := func(g *guest) bool {
+			if r.Target.Volume != "" {
+				return r.Target.Volume == g.backup
+			}
+
 			return r.Name == g.Expect.Name && r.Target.Guest != nil && r.Target.Guest.VMID == g.Guest.VMID
 		}
-		needsPeople := r.Reason == reasonRollback || r.Reason == reasonDestroy
+		needsPeople := slices.Contains([]string{reasonRollback, reasonRestore, reasonDestroy, reasonDelete}, r.Reason)
 		if needsPeople && lacksApprovals(&r) && slices.ContainsFunc(d.guests, isOwn) {
 			_, refused := d.withdraw(ctx, op.Nonce(r.Nonce), reasonEnded)
 			err = errors.Join(err, refused)

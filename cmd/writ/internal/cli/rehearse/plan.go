@@ -37,6 +37,9 @@ func (d *drill) plan(ctx context.Context) error {
 	if err := d.addContainer(ctx, node, all, chosen); err != nil {
 		return err
 	}
+	if err := d.addMachineToRestore(node, all, chosen); err != nil {
+		return err
+	}
 	if len(d.guests) == 0 {
 		return console.Usagef("%s can only hold containers, and none is made: choose another storage", namesOf(chosen))
 	}
@@ -63,7 +66,7 @@ func (d *drill) addGuest(kind op.GuestType, node string, s storage) *guest {
 		Guest: op.Guest{Type: kind}, Expect: newIdentity(),
 		Node: node, Pool: d.flags.pool, Storage: s.Name, StorageType: s.Type, At: d.Now().UTC(),
 	}
-	g := &guest{entry: e, results: make(map[step]verdict)}
+	g := newGuest(e)
 	d.guests = append(d.guests, g)
 	return g
 }
@@ -113,7 +116,7 @@ func (d *drill) numberGuests(ctx context.Context) error {
 
 func (d *drill) number(ctx context.Context, g *guest, spans []span) error {
 	for _, s := range spans {
-		vmid, err := d.freeVMID(ctx, s)
+		vmid, err := d.freeVMID(ctx, g.entry, s)
 		if err != nil {
 			return err
 		}
@@ -138,7 +141,7 @@ func (d *drill) number(ctx context.Context, g *guest, spans []span) error {
 
 // freeVMID returns a VMID that the host would accept; 0 if it finds none. It begins at a random one. The lowest free VMID often
 // has backups of an earlier guest, and it is the one that other people get next.
-func (d *drill) freeVMID(ctx context.Context, s span) (int, error) {
+func (d *drill) freeVMID(ctx context.Context, e entry, s span) (int, error) {
 	const maxTries = 200
 	size := s.last - s.first + 1
 	start := rand.IntN(size) //nolint:gosec // it needn't be secret
@@ -147,11 +150,23 @@ func (d *drill) freeVMID(ctx context.Context, s span) (int, error) {
 		if slices.ContainsFunc(d.guests, func(g *guest) bool { return g.Guest.VMID == vmid }) {
 			continue
 		}
-		if free, err := d.host.accepts(ctx, vmid); free || err != nil {
+		if free, err := d.host.suits(ctx, e, vmid); free || err != nil {
 			return vmid, err
 		}
 	}
 	return 0, nil
+}
+
+// suits reports whether a test guest can have a VMID. A guest that is backed up needs one without backups: see drill.backUp.
+func (h host) suits(ctx context.Context, e entry, vmid int) (bool, error) {
+	free, err := h.accepts(ctx, vmid)
+	if !free || e.Backups == "" {
+		return free, err
+	}
+
+	others, err := h.backups(ctx, e, vmid)
+
+	return err == nil && len(others) == 0, err
 }
 
 // accepts reports whether a new guest may have a VMID. Since 9.3, next-id can rule out free ones, too.
@@ -196,16 +211,17 @@ func (d *drill) addEarlierGuests(ctx context.Context) error {
 		if err == nil && e.is(seen) {
 			used, err = d.host.wasUsed(ctx, seen)
 		}
+
+		g := d.earlierGuest(ctx, e)
 		mayAppear := seen.Lock == "create" || d.Now().Sub(e.At) < createsWithin
 		switch {
 		case err != nil:
 			d.paragraph(fmt.Sprintf("Can't check %s of an earlier run, so the next run tries again: %v", e, err))
 		case e.is(seen) && !used:
 			d.say("An earlier run has left %s. This run removes it.", e)
-			d.guests = append(d.guests, &guest{
-				entry: e, earlier: true, exists: true, allowed: d.policy.judge(e), results: make(map[step]verdict),
-			})
-		case used || !mayAppear:
+			d.guests = append(d.guests, g)
+		case used || !mayAppear || g.backup != "":
+			d.nameRemainingBackup(g)
 			if used {
 				d.paragraph(fmt.Sprintf("%s of an earlier run was started or changed since, so it stays. "+
 					"To remove it, use writ request.", e))
@@ -216,6 +232,19 @@ func (d *drill) addEarlierGuests(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// earlierGuest returns the guest of an earlier run's entry, with its backup.
+func (d *drill) earlierGuest(ctx context.Context, e entry) *guest {
+	g := newGuest(e)
+	g.earlier, g.exists, g.allowed = true, true, d.policy.judge(e)
+
+	if e.Backups != "" {
+		err := d.host.findBackup(ctx, g)
+		g.backupUnknown = err != nil
+	}
+
+	return g
 }
 
 // awaitUnlocked reads the guest that has an entry's number, after the tasks that an earlier run has started. A guest has no

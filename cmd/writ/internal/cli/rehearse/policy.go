@@ -67,12 +67,12 @@ func (p policy) judge(e entry) allowed {
 		lifetimes: make(map[step]time.Duration),
 	}
 	if !a.removable {
-		for _, s := range steps {
+		for _, s := range e.steps() {
 			a.skips[s] = "the policy lets no role destroy the test guest. If it grants guests by pool, add --pool"
 		}
 		return a
 	}
-	if !a.hasBin {
+	if !a.hasBin && e.Backups == "" {
 		const why = "the policy has no recycle bin (undo) for the test guest"
 		a.skips[stepBin], a.skips[stepKeep] = why, why
 	}
@@ -86,9 +86,28 @@ func (p policy) judge(e entry) allowed {
 			a.lifetimes[s] = terms.MaxLifetime
 		}
 	}
-	needsApproval(stepRollback, roleFor(op.SnapshotRollback, false), "the policy lets no role roll the test guest back")
 	needsApproval(stepDestroy, roleFor(op.GuestDestroy, true), "the policy lets no role empty the recycle bin")
+	if e.Backups == "" {
+		needsApproval(stepRollback, roleFor(op.SnapshotRollback, false), "the policy lets no role roll the test guest back")
+		return a
+	}
+
+	needsApproval(stepRestore, roleFor(op.RestoreOverwrite, false), "the policy lets no role restore the test guest")
+	needsApproval(stepDelete, p.roleToDeleteBackup(e), "the policy lets no role delete the backup")
+	if why, skips := a.skips[stepRestore]; skips {
+		a.skips[stepBackup] = why
+	}
+
 	return a
+}
+
+// roleToDeleteBackup returns the role that may delete a guest's backup. Rules grant backups by their storage, so any name will do.
+func (p policy) roleToDeleteBackup(e entry) gate.RoleTerms {
+	deletion := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: e.Node, Volume: e.Backups + ":backup/any"}}
+	facts := op.Facts{Found: true, Node: e.Node, Storages: []string{e.Backups}}
+	terms, _ := gate.RoleFor(p.rules, gate.Site{}, deletion, facts, "", p.requester, false)
+
+	return terms
 }
 
 // canBeApproved reports whether enough holders of a role may approve what the requester asks for.

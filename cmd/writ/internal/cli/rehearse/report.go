@@ -22,9 +22,16 @@ const (
 	stepSnapshot step = "snapshot"
 	stepRollback step = "rollback"
 	stepDestroy  step = "destroy"
+	stepBackup   step = "backup"
+	stepRestore  step = "restore"
+	stepDelete   step = "deletion" // of the backup
 )
 
-var steps = []step{stepMake, stepBin, stepKeep, stepSnapshot, stepRollback, stepDestroy}
+var (
+	steps = []step{stepMake, stepBin, stepKeep, stepSnapshot, stepRollback, stepDestroy}
+	// restoreSteps are those of the machine for --backups.
+	restoreSteps = []step{stepMake, stepBackup, stepRestore, stepDelete, stepDestroy}
+)
 
 type result string
 
@@ -42,6 +49,7 @@ type verdict struct {
 
 	detail     string // may hold names and addresses
 	unapproved bool
+	rejected   bool // the host has refused the op's call, and started nothing
 }
 
 func (v *verdict) Error() string {
@@ -73,7 +81,8 @@ type report struct {
 type row struct {
 	Type        op.GuestType     `json:"type"`
 	StorageType string           `json:"storage_type"`
-	Earlier     bool             `json:"earlier,omitempty"` // an earlier run made it, so it only has the last step
+	BackupsType string           `json:"backups_type,omitempty"` // only for the machine that is restored
+	Earlier     bool             `json:"earlier,omitempty"`      // an earlier run made it, so it is only removed
 	Steps       map[step]verdict `json:"steps"`
 }
 
@@ -81,12 +90,17 @@ func (d *drill) report(writ, proxmox string, took time.Duration) *report {
 	r := &report{Writ: writ, Proxmox: proxmox, Seconds: int(took.Round(time.Second).Seconds()), Notes: d.notes}
 	rehearsed, approved := false, true
 	for _, g := range d.guests {
-		r.Guests = append(r.Guests, row{Type: g.Guest.Type, StorageType: g.StorageType, Earlier: g.earlier, Steps: g.results})
+		r.Guests = append(r.Guests, row{
+			Type: g.Guest.Type, StorageType: g.StorageType, BackupsType: g.BackupsType, Earlier: g.earlier, Steps: g.results,
+		})
+		if g.backup != "" {
+			r.Notes = addOnce(r.Notes, "A test backup remains.")
+		}
 		if g.exists {
 			r.Remaining++
 		}
 		for s, v := range g.results {
-			byService := s != stepMake && s != stepSnapshot
+			byService := s != stepMake && s != stepSnapshot && s != stepBackup
 			rehearsed = rehearsed || (byService && v.Result == passed)
 			approved = approved && !v.unapproved
 		}
@@ -109,24 +123,64 @@ func (r *report) count(of result) (n int) {
 func (r *report) text(w io.Writer) {
 	w = console.SafeWriter{W: w}
 	fmt.Fprintf(w, "%s\nProxmox VE %s\n\n", r.Writ, r.Proxmox)
-	t := console.NewTable(w)
-	fmt.Fprintln(t, "#\tGUEST\tSTORAGE\tMAKE\tBIN\tKEEP\tSNAPSHOT\tROLLBACK\tDESTROY")
-	for i, g := range r.Guests {
-		cells := []string{strconv.Itoa(i + 1), g.label(), g.StorageType}
-		for _, s := range steps {
-			cell := console.OrDash(string(g.Steps[s].Result))
-			if g.Steps[s].Result == failed {
-				cell = strings.ToUpper(cell)
-			}
-			cells = append(cells, cell)
-		}
-		fmt.Fprintln(t, strings.Join(cells, "\t"))
-	}
-	_ = t.Flush()
-	fmt.Fprintln(w)
+
+	r.table(w, "STORAGE", steps)
+	r.table(w, "STORAGE\tBACKUPS", restoreSteps)
+
 	for _, line := range slices.Concat(r.reasons(), r.Notes, []string{r.summary()}) {
 		console.Paragraph(w, line)
 	}
+}
+
+// table prints the guests that have the given steps, if there are any.
+func (r *report) table(w io.Writer, storageHeadings string, columns []step) {
+	var lines []string
+	for i, g := range r.Guests {
+		if slices.Equal(g.columns(), columns) {
+			lines = append(lines, strconv.Itoa(i+1)+"\t"+strings.Join(g.cells(), "\t"))
+		}
+	}
+	if len(lines) == 0 {
+		return
+	}
+
+	headings := []string{"#", "GUEST", storageHeadings}
+	for _, s := range columns {
+		headings = append(headings, strings.ToUpper(string(s)))
+	}
+
+	t := console.NewTable(w)
+	fmt.Fprintln(t, strings.Join(headings, "\t"))
+	for _, line := range lines {
+		fmt.Fprintln(t, line)
+	}
+	_ = t.Flush()
+	fmt.Fprintln(w)
+}
+
+func (g row) columns() []step {
+	if g.BackupsType != "" {
+		return restoreSteps
+	}
+
+	return steps
+}
+
+func (g row) cells() []string {
+	cells := []string{g.label(), g.StorageType}
+	if g.BackupsType != "" {
+		cells = append(cells, g.BackupsType)
+	}
+
+	for _, s := range g.columns() {
+		cell := console.OrDash(string(g.Steps[s].Result))
+		if g.Steps[s].Result == failed {
+			cell = strings.ToUpper(cell)
+		}
+		cells = append(cells, cell)
+	}
+
+	return cells
 }
 
 func (g row) label() string {
@@ -149,7 +203,7 @@ func (r *report) reasons() []string {
 	}
 	var all []*reason
 	for i, g := range r.Guests {
-		for _, s := range steps {
+		for _, s := range g.columns() {
 			v := verdict{Result: g.Steps[s].Result, Why: g.Steps[s].Why}
 			if v.Why == "" {
 				continue

@@ -62,8 +62,9 @@ func (h host) storages(ctx context.Context, node string) ([]storage, error) {
 
 // A volume is a row of a storage's content.
 type volume struct {
-	ID   string     `json:"volid"`
-	Size api.Number `json:"size"`
+	ID    string     `json:"volid"`
+	Size  api.Number `json:"size"`
+	Notes string     `json:"notes"`
 }
 
 func (h host) content(ctx context.Context, node, storage string, filter url.Values) ([]volume, error) {

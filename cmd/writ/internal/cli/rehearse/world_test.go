@@ -174,7 +174,7 @@ func (o *outcome) want(t *testing.T, code int, rows ...string) {
 	var got []string
 	for _, g := range o.report.Guests {
 		var cells []string
-		for _, s := range steps {
+		for _, s := range g.columns() {
 			cells = append(cells, console.OrDash(string(g.Steps[s].Result)))
 		}
 		got = append(got, strings.Join(cells, " "))
