@@ -197,7 +197,7 @@ var backupRefusals = []refusal{
 	},
 	{
 		call: "Replacing a storage's `encryption-key`", why: "Older backups become unreadable", instead: atTheHost,
-		says: `without the present key`,
+		says: `without the present key`, example: "PUT /storage/sealed delete=encryption-key",
 	},
 	{
 		call: "Setting `remove_job=full` on a replication job", why: "It deletes the copies on the other node",
@@ -294,6 +294,7 @@ func TestManualListsEveryRefusal(t *testing.T) {
 		w.Remove(105)
 		mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Running: true})
 		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 402, Running: true})
+		w.Sim.AddStorage(pvesim.Storage{ID: "sealed", Type: "pbs", Options: map[string]string{"encryption-key": "1f:2e"}})
 		alice := pageOf(w, "alice")
 		var table strings.Builder
 		for _, topic := range refusalTopics {
