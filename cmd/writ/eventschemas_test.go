@@ -210,6 +210,8 @@ func TestSchemasRequireNoMemberThatReleasesLack(t *testing.T) {
 	if err != nil || len(lists) == 0 {
 		t.Fatalf("no lists of members: %v", err)
 	}
+	slices.SortStableFunc(lists, func(a, b string) int { return len(a) - len(b) }) // by number
+
 	var written []string
 	for _, list := range lists {
 		release := filepath.Base(filepath.Dir(list))

@@ -4,9 +4,11 @@ import (
 	"encoding"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/golden"
 )
 
 // releasedMembers returns the members that these releases added to the ledger, such as OpStarted.nonce.
@@ -26,7 +29,7 @@ func releasedMembers(t *testing.T, releases ...string) []string {
 	return all
 }
 
-// currentMembers returns the members that the types of the released members have today.
+// currentMembers returns the members that the types of the released members have today. Without any, it returns those of all types.
 func currentMembers(released []string) map[string]bool {
 	types := map[string]any{"document": signedop.Document{}, "resolution": signedop.Resolution{}, "metadata": op.Metadata{}}
 	for _, row := range catalog.Rows() {
@@ -34,7 +37,7 @@ func currentMembers(released []string) map[string]bool {
 	}
 	now := make(map[string]bool)
 	for typ, event := range types {
-		if hasType(released, typ) {
+		if released == nil || hasType(released, typ) {
 			members(now, typ, reflect.TypeOf(event), nil)
 		}
 	}
@@ -163,8 +166,9 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
-var afterFourthRelease = []string{
-	feature.AfterFourthRelease, feature.AfterFifthRelease, feature.AfterSixthRelease, feature.AfterSeventhRelease,
+// isAfterFourthRelease lists the older values of Since, so that a new one needs no edit.
+func isAfterFourthRelease(f *feature.Feature) bool {
+	return f.Since != "0.1.0" && f.Since != feature.AfterThirdRelease
 }
 
 // The third release reads all streams strictly, except those of guests that wait. testdata/released/3/members.txt has what it
@@ -194,7 +198,7 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
 		isNewer := func(f *feature.Feature) bool {
-			return f.Since == feature.AfterThirdRelease || slices.Contains(afterFourthRelease, f.Since)
+			return f.Since == feature.AfterThirdRelease || isAfterFourthRelease(f)
 		}
 		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
 			t.Errorf("%s: the third release can't read it, and no feature says so", member)
@@ -219,13 +223,45 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 		"document.params.memory", "document.params.cores", "document.params.sockets", // as above
 		"document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 	}
-	isNewer := func(f *feature.Feature) bool {
-		return slices.Contains(afterFourthRelease, f.Since)
-	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
-		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
+		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isAfterFourthRelease) {
 			t.Errorf("%s: the fourth release can't read it, and no feature says so", member)
+		}
+	}
+}
+
+// The folder of the last release in testdata/released, and the Since of the features that it lacks.
+const (
+	lastRelease      = "11"
+	afterLastRelease = feature.AfterEleventhRelease
+)
+
+// The last release's list of members is complete. If that is missing, -update writes it.
+func TestNewMembersSinceLastReleaseHaveFeatures(t *testing.T) {
+	t.Parallel()
+	if releases, _ := filepath.Glob(filepath.Join("testdata", "released", "[0-9]*")); strconv.Itoa(len(releases)) != lastRelease {
+		t.Fatalf("there are %d releases: raise lastRelease and afterLastRelease", len(releases))
+	}
+	list := filepath.Join("testdata", "released", lastRelease, "members.txt")
+	if _, err := os.Stat(list); err != nil {
+		golden.Compare(t, list, strings.Join(slices.Sorted(maps.Keys(currentMembers(nil))), "\n")+"\n")
+	}
+
+	last := releasedMembers(t, lastRelease)
+	now := currentMembers(last)
+	for _, member := range last {
+		if !now[member] {
+			t.Errorf("%s: the last release wrote it, and it can't be read any more", member)
+		}
+		delete(now, member)
+	}
+
+	isNewer := func(f *feature.Feature) bool { return f.Since == afterLastRelease }
+	for _, member := range slices.Sorted(maps.Keys(now)) {
+		typ, path, _ := strings.Cut(member, ".")
+		if !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
+			t.Errorf("%s: the last release can't read it: add a feature to domain/feature whose Since is %q", member, afterLastRelease)
 		}
 	}
 }
@@ -234,7 +270,7 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
 	var released []string
-	for _, release := range []string{"1", "2", "3", "4"} {
+	for _, release := range []string{"1", "2", "3", "4", lastRelease} {
 		released = append(released, releasedMembers(t, release)...)
 		streams := make(map[string]bool)
 		for _, row := range catalog.Rows() {
