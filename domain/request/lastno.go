@@ -25,8 +25,8 @@ func (d *Desk) LastNo(ctx context.Context, by Caller, r Request) (last *No, _ er
 	return last, err
 }
 
-// Objections returns the open objections to a request that the caller may read, newest first. A keep by writ itself comes last, so
-// that it hides none. With an error, Objections returns those that it has found.
+// Objections returns the open objections to a request that the caller may read, as [Proposal.Objections] sorts them.
+// A keep by writ itself comes last, so that it hides none. With an error, Objections returns those that it has found.
 func (d *Desk) Objections(ctx context.Context, by Caller, r Request) ([]*No, error) {
 	doc, err := ParseDocument(r.Document)
 	if err != nil || doc.Target.Owner() == 0 {

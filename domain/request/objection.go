@@ -135,7 +135,8 @@ type Proposal struct {
 	Rotation    bool      // it runs under a standing order for rotating snapshots
 }
 
-// Objections returns each person's newest objection to the op, newest first. Open lists the nos on its VMID that haven't ended.
+// Objections returns the objections to the op, one for each person and reason. Each person's newest comes first, so that one person
+// can't crowd the others out. Open lists the nos on its VMID that haven't ended.
 func (p Proposal) Objections(open []*No) (each []*No) {
 	for _, no := range slices.SortedStableFunc(slices.Values(open), oldestFirst) {
 		if !no.opposes(p) {
@@ -146,8 +147,16 @@ func (p Proposal) Objections(open []*No) (each []*No) {
 			each = append(slices.DeleteFunc(each, no.repeats), no)
 		}
 	}
-	slices.Reverse(each)
-	return each
+
+	var newest, older []*No
+	for _, no := range slices.Backward(each) {
+		if slices.ContainsFunc(newest, no.hasAuthorOf) {
+			older = append(older, no)
+		} else {
+			newest = append(newest, no)
+		}
+	}
+	return append(newest, older...)
 }
 
 // oldestFirst puts a keep after the decline with which it begins, even if both have the same time.
@@ -156,8 +165,14 @@ func oldestFirst(a, b *No) int {
 	return cmp.Or(a.At.Compare(b.At), rank[a.Kept]-rank[b.Kept])
 }
 
-// repeats reports whether two nos come from one person. Under a shared login, another reason may be another person's.
+// repeats reports whether two nos come from one person, and don't give different reasons.
 func (n *No) repeats(old *No) bool {
+	sameReason := n.Reason == old.Reason || n.Reason == NoReason || old.Reason == NoReason
+	return sameReason && n.hasAuthorOf(old)
+}
+
+// hasAuthorOf reports whether two nos come from one person. Under a shared login, another reason may be another person's.
+func (n *No) hasAuthorOf(old *No) bool {
 	if isSharedLogin(n.By) {
 		return n.By == old.By && n.Reason == old.Reason
 	}

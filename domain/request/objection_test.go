@@ -59,15 +59,18 @@ func TestOnlyTheRequesterWithdrawsWithoutSayingNo(t *testing.T) {
 	}
 }
 
-func TestEachPersonHasOneObjection(t *testing.T) {
+func TestEachReasonCountsWithEachPersonsNewestFirst(t *testing.T) {
 	in := destroy(105).Intent
 	proposal := request.Proposal{Document: signedop.Document{Class: in.Class, Target: in.Target}}
 	for said, want := range map[string]string{
-		"carol:hold,dave:typo":                 "typo,hold",
-		"carol:old,dave:typo,carol@pve:new":    "new,typo",
-		"carol:hold,carol:" + request.NoReason: "hold",
-		"root (local):hold,root (local):typo":  "typo,hold",
-		"root (local):hold,root (local):hold":  "hold",
+		"carol:hold,dave:typo":                      "typo,hold",
+		"carol:old,dave:typo,carol@pve:new":         "new,typo,old",
+		"dave:hold,carol:a,carol:b,carol:c":         "c,hold,b,a",
+		"carol:hold,carol@pve:hold":                 "hold",
+		"carol:" + request.NoReason + ",carol:hold": "hold",
+		"carol:hold,carol:" + request.NoReason:      "hold",
+		"root (local):hold,root (local):typo":       "typo,hold",
+		"root (local):hold,root (local):hold":       "hold",
 	} {
 		var open []*request.No
 		for i, no := range strings.Split(said, ",") {
