@@ -97,7 +97,7 @@ func (s *Sim) PowerGuest(vmid int, running bool) (found bool) {
 	if running && !g.Running {
 		g.Start()
 	} else if !running {
-		g.Stop()
+		g.ShutDownInside()
 		s.guests.RestartByHA(vmid)
 	}
 	return true

@@ -135,7 +135,7 @@ type ConfigSeen struct {
 	StaticIPs []string
 	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.
 	ProtectionOff bool
-	// PendingUntilStop lists the options that a running machine's shutdown would change. It is read together with Pending.
+	// PendingUntilStop lists the options that a running guest's shutdown would change. It is read together with Pending.
 	PendingUntilStop []string
 	// Unprivileged is the container's option of that name.
 	Unprivileged bool

@@ -24,6 +24,10 @@ func (r pendingRow) changes() bool { return len(r.Pending) > 0 || r.Delete != 0 
 // virtual machine has such changes (qemu-server API2/Qemu.pm#update_vm_api). The digest covers them, so the result holds for a
 // write that names a digest which was read earlier.
 func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) ([]string, error) {
+	if g.Type != op.QEMU {
+		return nil, nil
+	}
+
 	options, err := cl.PendingOptions(ctx, node, g)
 	if len(options) == 0 {
 		return nil, err
@@ -35,15 +39,17 @@ func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) 
 	return options, nil
 }
 
-// PendingOptions returns the options of a virtual machine that have pending changes, sorted, even if it is running.
+// PendingOptions returns the options of a guest that have pending changes, sorted, even if it is running. A shutdown applies them.
 func (cl *Cluster) PendingOptions(ctx context.Context, node string, g op.Guest) ([]string, error) {
-	if g.Type != op.QEMU {
-		return nil, nil
-	}
-	var rows []pendingRow
-	if err := cl.ReadNode(ctx, node, pendingPath(Placement{Node: node, Guest: g}), &rows); err != nil {
+	reply, err := cl.getConfig(ctx, node, g, pendingPath(Placement{Node: node, Guest: g}))
+	if err != nil {
 		return nil, err
 	}
+	var rows []pendingRow
+	if err := reply.Decode(&rows); err != nil {
+		return nil, err
+	}
+
 	var options []string
 	for _, row := range rows {
 		if row.changes() {

@@ -10,20 +10,27 @@ import (
 )
 
 // Changes that a running machine can't take wait in its config. Starting or stopping it through the API applies them, and so
-// does any write to its config while it is stopped. A shutdown from inside doesn't. Changes of containers never wait here.
+// does any write to its config while it is stopped. A shutdown from inside doesn't.
 // (qemu-server: PVE::QemuServer#vmconfig_hotplug_pending, #vmconfig_apply_pending)
+//
+// A container's changes are applied however it stops (pve-container: lxc-pve-poststop-hook).
 
 var (
 	// fastKeys never wait.
 	fastKeys = []string{"description", "hookscript", "lock", "name", "onboot", "protection", "shares", "startup", "tags"}
 	// coldKeys always wait, as hotplug of memory and CPUs is off by default.
 	coldKeys = []string{"memory", "cores", "sockets", "cpu", "smbios1", "bios", "machine", "scsihw", "vga"}
+	// coldContainerKeys wait in a container. Changes of its mount points never wait here.
+	coldContainerKeys = []string{"arch", "cmode", "console", "features", "nameserver", "ostype", "searchdomain", "timezone", "tty"}
 )
 
 // waits reports whether a change of a key waits for a restart. The value is empty for a deletion.
 func (g *Guest) waits(key, value string) bool {
-	if g.Kind != cluster.QEMU || !g.Running {
+	if !g.Running {
 		return false
+	}
+	if g.Kind == cluster.LXC {
+		return slices.Contains(coldContainerKeys, key)
 	}
 	if slices.Contains(fastKeys, key) || cluster.UnusedKey.MatchString(key) {
 		return false
@@ -67,6 +74,14 @@ func (g *Guest) applyPending(lacks func(path, privilege string) string, freed fu
 // applyPendingIn applies the waiting changes in a task that starts or stops the machine.
 func (s *Guests) applyPendingIn(t *cluster.Task, g *Guest) {
 	g.applyPending(func(_, _ string) string { return "" }, func(volid string) { s.RecordEffect(t, cluster.VolumeFreed, g, volid) })
+}
+
+// ShutDownInside stops a guest without a task.
+func (g *Guest) ShutDownInside() {
+	if g.Kind == cluster.LXC {
+		g.applyPending(func(_, _ string) string { return "" }, func(string) {})
+	}
+	g.Stop()
 }
 
 // guestPending lists the config keys, each with the current value and the change that waits.
