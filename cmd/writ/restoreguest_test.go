@@ -105,6 +105,10 @@ func TestLostGuestIsClearedByRestoreToItsFreeVMID(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addGuestWith(w, pvesim.LXC, 200, nil)
 		form := "vmid=200&force=1&restore=1&storage=local-lvm&ostemplate=" + addBackupOf(w, 200)
+		earlier := w.Call(w.Gateway, "POST", "/nodes/pve1/lxc", form).Text() // a restore from before the loss doesn't make up for it
+		wantSaid(t, w.Approved(w.Requests()[0], earlier), "OK")
+		clocktest.Pass(time.Minute)
+
 		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzrestore", Stage: cluster.StageExtract, Text: "disk full"})
 		must(t, err)
 		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/lxc", form).Text()

@@ -475,3 +475,23 @@ func TestStrictRequestIsRefusedIfItsShutdownChangesTheGuest(t *testing.T) {
 		}
 	})
 }
+
+func TestTroubleThatPassesDoesNotCancelAShutdown(t *testing.T) {
+	for name, trouble := range map[string]func(*op.Observed){
+		"node off":  func(g *op.Observed) { g.NodeOnline = false },
+		"no quorum": func(g *op.Observed) { g.Quorate = false },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newStopWorld(t)
+				r := w.make(agent, destroyRunning())
+				w.host.Change(105, trouble)
+
+				err := w.approveTogether(t.Context(), w.withShutdown(r)...)
+				if stop := w.op(r.After); err != nil || stop.Started == nil {
+					t.Errorf("the shutdown is %s without an attempt: %v", stop.State, err)
+				}
+			})
+		})
+	}
+}
