@@ -63,7 +63,7 @@ func (e *Engine) enqueue(l *liveJob) bool {
 func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if c.Recovering {
 		lock, locked := e.targets.LockBlocked(l.recovery.preempted, c.Key, targetlock.Recovering, l.recovery.onQueued)
-		l.target = lock
+		e.holdTarget(l, lock)
 		return job.TargetLocked{Stopping: !locked}
 	}
 	t := e.elector.TermOf(c.Epoch)
@@ -97,8 +97,16 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: why.String()}
 	}
-	l.target = lock
+	e.holdTarget(l, lock)
 	return job.TargetLocked{Blocked: blocked.String()}
+}
+
+// holdTarget gives a job its lock, which may be nil.
+func (e *Engine) holdTarget(l *liveJob, lock *targetlock.Lock) {
+	l.target = lock
+	if lock != nil && isHarmless(l.job.Intent()) {
+		e.targets.MarkHarmless(lock)
+	}
 }
 
 func turnOf(in op.Intent) targetlock.Turn {

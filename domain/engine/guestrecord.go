@@ -184,7 +184,7 @@ func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, own
 }
 
 // WhileKeeping calls do while no op has a target or a volume of that guest, and no wipe is about to launch. Otherwise it returns
-// the reason. Unlike WhileIdle, it doesn't wait for fences.
+// the reason. Unlike WhileIdle, it doesn't wait for fences. Nor does it wait for an op that takes nothing from its volume.
 func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy error) {
 	err := e.WhileIdle(ctx, op.Intent{Target: t}, func() {
 		// Wipes and ops on volumes don't take the guest's lock. They make themselves known and then check this count, and this
@@ -194,7 +194,7 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 		if busy = e.checkWipes(ctx); busy != nil {
 			return
 		}
-		for _, key := range e.targets.Busy() {
+		for _, key := range e.targets.AtRisk() {
 			if volume, ok := strings.CutPrefix(key, op.VolumeKey); ok && t.Guest != nil && e.ownerOf(volume) == t.Guest.VMID {
 				busy = fmt.Errorf("an op is at work on its volume %s", volume)
 				return
@@ -204,6 +204,9 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 	})
 	return errors.Join(err, busy)
 }
+
+// isHarmless reports whether an op on a volume takes nothing from the volume's guest, whenever it acts.
+func isHarmless(in op.Intent) bool { return in.Class == op.BackupProtect }
 
 func (e *Engine) ownerOf(volume string) int {
 	e.mu.Lock()

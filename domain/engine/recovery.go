@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/journal"
@@ -280,9 +281,8 @@ func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 	if o.Started != nil { // otherwise the op can't be read any more, and its target stays as it is
 		parked.target = o.Started.Target.Key()
 		if mayStillAct {
-			r.engine.targets.Block(parked.target,
-				string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. "+
-					"Settle it first (writ recovery ls)", a.OpID, a.Outcome))
+			why := fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome)
+			r.engine.targets.Block(parked.target, targetlock.Blocker{ID: string(n), Why: why, Harmless: isHarmless(o.Started.Intent)})
 		} else {
 			r.engine.targets.Unblock(parked.target, string(n))
 		}

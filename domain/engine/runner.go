@@ -156,8 +156,9 @@ func (e *Engine) endJob(l *liveJob) {
 	}
 	if c := l.job.Contested(); c != nil {
 		// Until the service restarts, as no job follows that task.
-		e.targets.Block(l.job.Intent().Target.Key(), c.UPID, fmt.Sprintf(
-			"op %s on it is contested: a task of the host for it may be at work. Look at %s, then start the service again", c.OpID, c.UPID))
+		why := fmt.Sprintf("op %s on it is contested: a task of the host for it may be at work. Look at %s, then start the service again",
+			c.OpID, c.UPID)
+		e.targets.Block(l.job.Intent().Target.Key(), targetlock.Blocker{ID: c.UPID, Why: why, Harmless: isHarmless(l.job.Intent())})
 	}
 	if l.target != nil {
 		e.targets.Unlock(l.target)

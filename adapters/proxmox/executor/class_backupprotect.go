@@ -40,6 +40,12 @@ var beforeProtection = api.WholeTexts(
 	`attribute '[a-z]+' is not supported for storage type '[^'\n]+'`,
 	`unable to create protection file '[^\n]*`,
 	`storage '[^'\n]+' does not exist`,
+	// A backup server has refused, for example during a verification. The host only passes its status on.
+	`4\d\d [A-Za-z ]+`,
+	// The notes couldn't be written, and they come first (PBSPlugin.pm).
+	`proxmox-backup-client failed: [^\n]*`,
+	// The storage couldn't be activated.
+	`[^\s:]+: error fetching datastores - [^\n]*`,
 )
 
 // addBackupNotes completes an announced request with the backup's notes.

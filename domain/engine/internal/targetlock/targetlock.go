@@ -17,14 +17,14 @@ type Table struct {
 
 	mu      sync.Mutex // guards what follows
 	queues  map[string][]*Lock
-	blocked map[string]map[string]string // why targets are blocked, by target and op or task
+	blocked map[string]map[string]Blocker // by target and op or task
 }
 
 // NewTable returns an empty table. At most parallel ops run at a time.
 func NewTable(parallel int) *Table {
 	return &Table{
 		slots: make(chan struct{}, parallel), queues: make(map[string][]*Lock),
-		blocked: make(map[string]map[string]string),
+		blocked: make(map[string]map[string]Blocker),
 	}
 }
 
@@ -36,9 +36,10 @@ type Lock struct {
 	turn    Turn
 
 	// These are guarded by Table.mu.
-	holds  bool // granted is closed
-	yields bool // the op only waits for its shutdown to end
-	joined bool // the op shares target and slot with a shutdown
+	holds    bool // granted is closed
+	yields   bool // the op only waits for its shutdown to end
+	joined   bool // the op shares target and slot with a shutdown
+	harmless bool // see MarkHarmless
 }
 
 // A Turn says how an op waits for its target.
@@ -142,14 +143,27 @@ func (l *Table) Unlock(lock *Lock) {
 	l.leaveQueue(lock)
 }
 
-// Block makes Lock refuse a target because of an op or a task.
-func (l *Table) Block(key, blocker, why string) {
+// MarkHarmless notes that a lock's op takes nothing from its target, so that AtRisk ignores it.
+func (l *Table) MarkHarmless(lock *Lock) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lock.harmless = true
+}
+
+// A Blocker is an op or a task that may still act on a target.
+type Blocker struct {
+	ID, Why  string
+	Harmless bool // it takes nothing from the target
+}
+
+// Block makes Lock refuse a target.
+func (l *Table) Block(key string, b Blocker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.blocked[key] == nil {
-		l.blocked[key] = make(map[string]string)
+		l.blocked[key] = make(map[string]Blocker)
 	}
-	l.blocked[key][blocker] = why
+	l.blocked[key][b.ID] = b
 }
 
 // Unblock removes what an op or a task blocks.
@@ -171,7 +185,7 @@ func (l *Table) WhyBlocked(key string) op.Obstacle {
 		return op.Obstacle{}
 	}
 	// The reason is recorded, so the choice must not depend on chance.
-	return op.Because(all[slices.Min(slices.Collect(maps.Keys(all)))])
+	return op.Because(all[slices.Min(slices.Collect(maps.Keys(all)))].Why)
 }
 
 // Held reports whether an op has locked the target, or waits for it.
@@ -181,11 +195,24 @@ func (l *Table) Held(key string) bool {
 	return len(l.queues[key]) > 0
 }
 
-// Busy returns the targets that are held or blocked, sorted.
-func (l *Table) Busy() []string {
+// AtRisk returns the targets that are held or blocked by an op that isn't harmless, sorted.
+func (l *Table) AtRisk() (keys []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(l.queues)), maps.Keys(l.blocked))
+
+	for key, queue := range l.queues {
+		if slices.ContainsFunc(queue, func(t *Lock) bool { return !t.harmless }) {
+			keys = append(keys, key)
+		}
+	}
+	for key, blockers := range l.blocked {
+		for _, b := range blockers {
+			if !b.Harmless {
+				keys = append(keys, key)
+			}
+		}
+	}
+
 	slices.Sort(keys)
 	return keys
 }

@@ -44,7 +44,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 			t.Fatalf("the next op overtook the recovery; blocked by %s", why)
 		default:
 		}
-		locks.Block(guest, "op", "its request may still act")
+		locks.Block(guest, Blocker{ID: "op", Why: "its request may still act"})
 		locks.Unlock(held)
 		if why := <-next; why != "its request may still act" {
 			t.Errorf("next op: blocked by %q", why)
@@ -55,8 +55,8 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 	const guest = "qemu/104"
 	locks := NewTable(1)
-	locks.Block(guest, "op", "the op is unsettled")
-	locks.Block(guest, "UPID:pve1", "its task is contested")
+	locks.Block(guest, Blocker{ID: "op", Why: "the op is unsettled"})
+	locks.Block(guest, Blocker{ID: "UPID:pve1", Why: "its task is contested"})
 	for _, step := range []struct{ ends, want string }{
 		{"another op", "its task is contested"},
 		{"op", "its task is contested"},
