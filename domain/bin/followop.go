@@ -50,16 +50,30 @@ func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, op.Obstacle) {
 		return "", op.Obstacle{}
 	case voided:
 		return StrandedRefused, op.Because(cmp.Or(o.Voided.Reason, "its request is void"))
+	case g.InBin() && MayHideKeep(o):
+		return StrandedFailed, op.Because(HiddenKeep)
 	case failedForGood && !triedAgain:
 		return StrandedFailed, op.Because("its operation has failed: " + o.Failed.Message)
 	}
 	return "", op.Obstacle{}
 }
 
-// WasFencedOff reports whether an op's request never reached the host, for example because writ crashed right before it. The
-// fence has then protected the guest again, so a guest in the recycle bin is as it was, and its order is tried again.
+// WasFencedOff reports whether an op's request never reached the host, and the fence found the guest still protected. A guest in the
+// recycle bin is then as it was, and its order is tried again.
 func WasFencedOff(o *op.Op) bool {
-	return o.State == op.StateFailedClean && o.Failed.Kind == op.KindNotExecuted && o.Fenced != nil
+	return neverReachedHost(o) && o.Fenced != nil && !o.FoundUnprotected
+}
+
+// MayHideKeep reports whether the fence against a lost destroy has protected a guest in the recycle bin again. The attempt may have
+// removed the protection, but so may a person who wants to keep the guest. The host doesn't show which, so the order isn't tried again.
+func MayHideKeep(o *op.Op) bool { return neverReachedHost(o) && o.FoundUnprotected }
+
+// HiddenKeep explains [MayHideKeep] to people.
+const HiddenKeep = "its destroy was interrupted without effect, and writ then found the guest unprotected. " +
+	"A person may have removed the protection to keep the guest, so writ doesn't try again"
+
+func neverReachedHost(o *op.Op) bool {
+	return o.State == op.StateFailedClean && (o.Failed.Kind == op.KindNotExecuted || o.Failed.Kind == op.KindInterrupted)
 }
 
 // interruption returns the event for a released order that can be tried again.

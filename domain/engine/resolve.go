@@ -116,13 +116,14 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 		}
 		h := e.voidHeader(o) // one time for the whole append, whose events must not go back in time
 		events := []op.Event{&op.Voided{Header: h, Reason: journal.FitText(reason), VoidedBy: journal.FitName(by)}}
+		mayEndAttempt := o.State == op.StateStarted && !o.Keyless() && bin.IsCaller(by) && h.Epoch != 0
 		switch {
-		case o.State == op.StateStarted && !o.Keyless() && bin.IsCaller(by) && h.Epoch != 0:
+		case !o.State.CanBeStopped(), o.State.InFlight() && !mayEndAttempt:
+			return job.AnswerFor(&o)
+		case mayEndAttempt:
 			// This competes with OpLaunching for one revision, and a job that loses it sends nothing.
 			ended := &op.Failed{Header: h, Kind: op.KindInterrupted, Effect: op.EffectNone, Message: "it was voided" + op.NothingSent}
 			events = []op.Event{ended, events[0]}
-		case o.State != op.Absent && o.State != op.StateFailedClean:
-			return job.AnswerFor(&o)
 		}
 		left := ""
 		if o.FenceStands() {

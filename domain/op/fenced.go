@@ -81,6 +81,7 @@ func (o *Op) fence(e *Fenced) error {
 		if p.Before == "" || p.After == "" || p.Before == p.After {
 			return errors.New("protection: the digests before and after must be set, and differ")
 		}
+		o.FoundUnprotected = true
 	}
 	o.Fenced = e
 	return nil

@@ -35,6 +35,10 @@ type Op struct {
 	Fenced    *Fenced // the newest
 	Released  *FenceReleased
 
+	// FoundUnprotected reports whether any OpFenced of the newest attempt planned to protect the guest. The newest one doesn't show
+	// that: after a second crash, it may no longer claim the write.
+	FoundUnprotected bool
+
 	// Since is the time of the newest event.
 	Since time.Time
 	Tail  Tail
@@ -196,6 +200,7 @@ func (o *Op) begin(e *Started) error {
 	o.Succeeded = nil
 	o.Failed = nil
 	o.Fenced = nil
+	o.FoundUnprotected = false
 	o.Released = nil
 	return nil
 }

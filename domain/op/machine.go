@@ -84,6 +84,11 @@ func (s State) InFlight() bool {
 	return s == StateStarted || s == StateLaunching || s == StateTaskRunning
 }
 
+// CanBeStopped reports whether a no still works: until the op is announced, and again after it has failed without effect.
+func (s State) CanBeStopped() bool {
+	return s == Absent || s == StateStarted || s == StateFailedClean
+}
+
 // Final reports whether no event can follow.
 func (s State) Final() bool {
 	return s == StateSucceeded || s == StateFailed || s == StateVoided

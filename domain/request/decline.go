@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// People can say no to any order until its op is announced, with or without a request. The no is always the void of the order's
-// nonce, so it doesn't need the host, and no later step can get past it.
+// People can say no to any order that can still run, with or without a request: op.State.CanBeStopped has the rule. The no is always
+// the void of the order's nonce, so it doesn't need the host, and no later step can get past it.
 
 // lockNonce orders the void of a call and the recording of its request. Audits reject a request that follows its own void.
 func (d *Desk) lockNonce(ctx context.Context, n op.Nonce) (unlock func(), _ error) {
@@ -71,50 +69,28 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 	if err != nil {
 		return Request{}, err
 	}
-	if !by.Voids && !d.holdsRole(ctx, by, s.Role) {
+
+	role := s.Role
+	if s.StandingOrder != "" && s.IsOver() {
+		role = "" // the no is about the tool's next call
+	}
+	if !by.Voids && !d.holdsRole(ctx, by, role) {
 		return Request{}, refused(reasonScopeMissing, "", "only approvers and tokens with the scope void can decline this")
 	}
+
 	switch a := d.Void(ctx, n, by.Name, reason); a.Outcome { //nolint:exhaustive // the others mean that it was announced
 	case job.Voided:
 	case job.Unavailable, job.Corrupt:
 		return Request{}, &UnavailableError{Why: a.Detail, Damaged: a.Outcome == job.Corrupt, Lasting: a.Lasting}
+	case job.Conflict:
+		return Request{}, refused(reasonNotOpen, "", "%s", a.Detail)
 	default:
 		return Request{}, refused(reasonRunning, "", "too late: %s %s has begun", s.Class, n.Short())
 	}
+
 	s, err = d.Status(ctx, by, n)
 	return Request{
 		Status: &s, Nonce: n, State: StateWithdrawn, RequestedBy: s.RequestedBy, AskedBy: s.RequestedBy, MadeAt: s.OrderedAt,
 		EndedAt: s.EndedAt, EndedBy: s.EndedBy, Why: s.Why,
 	}, err
-}
-
-// unfinishedTimeout limits how long a view that is being rebuilt can delay a keep.
-const unfinishedTimeout = 3 * time.Second
-
-// declineAllOn declines the orders that could take data from a guest, and returns one of them, if there are any. If the guest waits,
-// it leaves the requests that haven't begun to the keep, which bars them.
-func (d *Desk) declineAllOn(ctx context.Context, by Caller, vmid int, waits bool, reason string) (declined Request, failed error) {
-	var nonces []op.Nonce
-	if d.cfg.Unfinished != nil {
-		brief, cancel := context.WithTimeout(ctx, unfinishedTimeout)
-		defer cancel()
-		if nonces, failed = d.cfg.Unfinished(brief); failed != nil {
-			failed = unavailable("the calls and operations can't be listed: %v", failed)
-		}
-	}
-	if !waits { // last, because a call can become a request
-		nonces = append(nonces, d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == vmid })...)
-	}
-	for _, n := range nonces {
-		s, err := d.Status(ctx, Caller{ReadsAll: true}, n)
-		takesData := s.Target.Owner() == vmid && bin.CanBeHeld(op.Intent{Class: s.Class, Target: s.Target})
-		endsWithoutDecline := s.IsOver() || (waits && s.Guest != "")
-		if err == nil && takesData && !endsWithoutDecline {
-			declined, err = d.Withdraw(ctx, by, n, reason)
-		}
-		if !isCorrupt(err) { // such an order can't run
-			failed = cmp.Or(failed, err)
-		}
-	}
-	return declined, failed
 }

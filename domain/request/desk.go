@@ -64,6 +64,9 @@ type Config struct {
 	OpsIn func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
 	// Unfinished lists at least the gateway's open calls and the ops in flight. Optional: without it, a keep doesn't decline them.
 	Unfinished func(ctx context.Context) ([]op.Nonce, error)
+	// Attempted lists the ops on a guest, its volumes or its backups that began since a time, and are in flight or have failed without
+	// effect. It covers every event on record, or fails. Optional: without it, a keep doesn't decline the failed ones.
+	Attempted func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
 	Guests func(ctx context.Context) ([]string, error)
 	// Ended returns those of some orders whose status a view has stored. Optional.

@@ -1,9 +1,7 @@
 package request
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -59,7 +57,12 @@ func interrupted(o *op.Op) bool {
 }
 
 // retries reports whether the service tries a request's failed op again, while its document is valid.
-func (h History) retries(o *op.Op) bool { return interrupted(o) || (h.inBin() && bin.WasFencedOff(o)) }
+func (h History) retries(o *op.Op) bool {
+	if h.inBin() && o.Fenced != nil {
+		return bin.WasFencedOff(o)
+	}
+	return interrupted(o)
+}
 
 // mayBeInterrupted reports whether an op can still turn out not to have started.
 func mayBeInterrupted(o *op.Op) bool {
@@ -147,9 +150,9 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.Op, Event, error) {
 	n := h.Made.Nonce
 	for {
-		o, err := d.loadOp(ctx, n)
+		o, err := d.opOf(ctx, h)
 		if err != nil {
-			return o, nil, unavailable("its op can't be read: %v", journal.Redact(n, err))
+			return o, nil, err
 		}
 		if end := d.endFor(h, epoch, &o); end != nil {
 			return o, end, nil
@@ -260,6 +263,11 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 
 // runOp hands the writ of an approved request to the engine. If the gate refuses it for good, its nonce is voided.
 func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
+	// A keep finds the open requests in the term's cache. Until that is loaded, a yes would work and a no wouldn't.
+	if err := d.awaitOpenRequests(ctx); err != nil {
+		return job.Answer{Outcome: job.Unavailable, Nonce: h.Made.Nonce, Detail: err.Error()}, nil //nolint:nilerr // it is retried
+	}
+
 	raw, err := h.Envelope()
 	if err != nil {
 		return job.Answer{}, err
@@ -348,81 +356,4 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 			return &UnavailableError{Why: a.Detail, Lasting: a.Lasting}
 		}
 	}
-}
-
-// mayDecline reports whether a caller's person holds the role that approves a request. After the request's end, the caller can
-// only repeat its own decline.
-func (d *Desk) mayDecline(ctx context.Context, by Caller, h History) bool {
-	e, withdrawn := h.End.(*Withdrawn)
-	repeats := withdrawn && e.By == by.Name
-	return (h.State == StateOpen || repeats) && d.holdsRole(ctx, by, h.Order.Role)
-}
-
-// Withdraw ends an order. It voids the nonce first, so no signature can run the op any more. If the op is announced
-// by then, Withdraw returns an error. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
-func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
-	epoch, err := d.leaderEpoch()
-	if err != nil {
-		return Request{}, err
-	}
-	reason = cmp.Or(reason, NoReason)
-	h, err := d.load(ctx, n)
-	if errors.Is(err, ErrNotFound) {
-		return d.declineOrder(ctx, by, n, reason)
-	} else if err != nil {
-		return Request{}, err
-	}
-	if h.State == StateSubmitted && !h.hasWait() { // its tool may have begun another attempt
-		if o, err := d.loadOp(ctx, n); err == nil && (o.State == op.StateStarted || o.State == op.StateVoided) {
-			by.Voids = by.mayWithdraw(h)
-			return d.declineOrder(ctx, by, n, reason)
-		}
-	}
-	if err := by.checkWithdraw(h); err != nil && !d.mayDecline(ctx, by, h) {
-		return Request{}, err
-	}
-	wasOpen := h.State == StateOpen
-	g, keeps, err := d.prepareKeep(ctx, epoch, h)
-	if err == nil && keeps {
-		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
-			return d.showKept(ctx, h)
-		}
-		err = undecidedKeep(err)
-	}
-	if err != nil {
-		return Request{}, err
-	}
-	// An announced attempt can't be voided. If it has failed without effect by the end, another would follow.
-	for again := wasOpen; again; {
-		if err = d.withdrawShutdown(ctx, epoch, h, by.Name, reason); err == nil {
-			err = d.void(ctx, n, by.Name, reason)
-		}
-		var o *op.Op
-		if err == nil {
-			h, o, err = d.endIfDue(ctx, epoch, n)
-		}
-		if err != nil {
-			d.markDirty(n)
-			return Request{}, err
-		}
-		again = h.State == StateOpen && o.State != op.StateVoided
-	}
-	switch h.State {
-	case StateSubmitted:
-		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record")
-	case StateExpired:
-		return Request{}, refused(reasonNotOpen, "", "the request has expired")
-	case StateOpen, StateWithdrawn:
-	}
-	// An approval may have made it the guest's order before it was void.
-	if g, keeps, err = d.prepareKeep(ctx, epoch, h); keeps && err == nil {
-		err = d.keepGuest(ctx, epoch, g, by, reason)
-	}
-	if err == nil {
-		err = d.confirmKept(ctx, h)
-	}
-	if err != nil {
-		return Request{}, err
-	}
-	return d.show(ctx, h), nil
 }

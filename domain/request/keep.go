@@ -48,24 +48,31 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	if err != nil {
 		return Request{}, err
 	}
+
+	s := sweep{desk: d, by: by, vmid: guest.VMID, reason: reason}
 	g, err := d.keeper.Load(ctx, bin.GuestStream(guest.VMID))
 	if err == nil && !g.State.Active() {
-		unknown := d.initTermBriefly(ctx, epoch) // after an upgrade, the stream may lack the guest's request
-		if g, err = d.keeper.Load(ctx, g.Stream); err == nil && g.State == bin.StateNone {
-			err = unknown
-		}
+		s.failed = d.initTermBriefly(ctx, epoch) // after an upgrade, the stream may lack the guest's request
+		g, err = d.keeper.Load(ctx, g.Stream)
 	}
 	if err != nil {
 		return Request{}, err
 	}
-	declined, failed := d.declineAllOn(ctx, by, guest.VMID, g.State.Active(), reason) // first, as an op would make the keep wait
+
+	s.waits = g.State.Active()
+	s.run(ctx) // first, as an op would make the keep wait
 	r, err := d.keepWaiting(ctx, epoch, by, guest, g, reason)
-	// Repeating an earlier keep succeeds even if an op has taken the guest's data meanwhile.
-	no, isRefused := errors.AsType[*RefusedError](failed)
-	tooLate := isRefused && no.Reason == reasonRunning
-	onlyDeclines := err != nil && (declined.Nonce != "" || failed != nil)
-	if !g.State.Active() && (tooLate || onlyDeclines) {
-		return declined, failed
+
+	no, isRefused := errors.AsType[*RefusedError](s.failed)
+	switch {
+	case s.waits:
+		return r, err
+	case isRefused && no.Reason == reasonRunning: // repeating an earlier keep succeeds even if an op is taking the guest's data
+		return s.declined, s.failed
+	case s.unlisted != nil:
+		return s.declined, s.unlisted
+	case err != nil && (s.declined.Nonce != "" || s.failed != nil):
+		return s.declined, s.failed
 	}
 	return r, err
 }

@@ -81,7 +81,7 @@ type Status struct {
 	WaitingSince time.Time `json:"waiting_since,omitzero" doc:"Since when the order has needed what waits_for names."`
 	OverdueAt    time.Time `json:"overdue_at,omitzero" doc:"When this wait needs attention. Omitted if it may last, like the wait for the day, an approval or an unfreeze."`
 	RetryAt      time.Time `json:"retry_at,omitzero" doc:"When the leader checks again at the latest whether an obstacle is gone."`
-	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait."`
+	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that."`
 
 	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
 	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`
@@ -115,6 +115,12 @@ func (s Status) Is(word string) bool { return word == string(s.Phase) || word ==
 
 // IsOver reports whether the order has ended, or is stranded.
 func (s Status) IsOver() bool { return s.Phase == PhaseEnded || s.Phase == PhaseStranded }
+
+// canBeRepeated reports whether the order has failed without effect, and only its nonce decides whether it can run again. If its guest
+// has waited, that guest is stranded instead.
+func (s Status) canBeRepeated() bool {
+	return s.Outcome == OutcomeFailed && s.Effect == op.EffectNone && s.Guest == ""
+}
 
 // HeldBy returns what stops the order even on its day, with all approvals and a backup; empty if nothing does.
 func (s Status) HeldBy() Need {

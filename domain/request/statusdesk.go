@@ -75,7 +75,7 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 			in.Clone = d.stayingClone(ctx, h)
 		}
 	default:
-		in.destroyedBy = d.opThatDestroyedGuest(ctx, h)
+		in.destroyedBy = d.opThatDestroyedGuest(ctx, h.Order.Target, h.Made.At)
 		if why := d.problemOf(ctx, &in); h.waits() || why.On(op.FieldLockWait) {
 			in.Obstacle = why
 		} else {
@@ -91,12 +91,12 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	return in
 }
 
-// opThatDestroyedGuest returns the op that has destroyed a request's guest since the request was made; empty if none is known.
-func (d *Desk) opThatDestroyedGuest(ctx context.Context, h History) op.Nonce {
-	if h.Order.Target.Guest == nil || d.cfg.OpsIn == nil {
+// opThatDestroyedGuest returns the op that has destroyed a guest since a time; empty if none is known.
+func (d *Desk) opThatDestroyedGuest(ctx context.Context, t op.Target, since time.Time) op.Nonce {
+	if t.Guest == nil || d.cfg.OpsIn == nil {
 		return ""
 	}
-	nonces, _ := d.cfg.OpsIn(ctx, op.StateSucceeded, h.Order.Target.Guest.VMID, h.Made.At) // approvers still see the obstacles on the host
+	nonces, _ := d.cfg.OpsIn(ctx, op.StateSucceeded, t.Guest.VMID, since) // approvers still see the obstacles on the host
 	for _, n := range nonces {
 		o, err := d.loadOp(ctx, n)
 		if err == nil && o.State == op.StateSucceeded && o.Started.Class == op.GuestDestroy {

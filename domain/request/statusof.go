@@ -2,6 +2,7 @@ package request
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -30,8 +31,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 			s.Guest, s.Damage = bin.StateGone, nil
 		}
 	case in.hasFailed():
-		s.end(OutcomeFailed, o.Failed.At, o.Failed.Message)
-		s.Effect = o.Failed.Effect
+		in.addFailure(&s)
 	case in.endByWait(&s), in.endByRecord(&s):
 	case in.Request.State == "":
 		in.addPreparation(&s)
@@ -59,6 +59,26 @@ func (in *Streams) addRun(s *Status) {
 		need, s.Why = NeedLaunch, cmp.Or(s.Why, "writ is checking its target, or other operations come first")
 	}
 	s.waitFor(need, in.Op.Since, time.Time{})
+}
+
+// addFailure describes a failed op that the service doesn't try again, and warns if a caller can.
+func (in *Streams) addFailure(s *Status) {
+	o := &in.Op
+	s.end(OutcomeFailed, o.Failed.At, o.Failed.Message)
+	s.Effect = o.Failed.Effect
+	if in.Request.inBin() && bin.MayHideKeep(o) {
+		s.Why = bin.HiddenKeep
+	}
+
+	if !s.canBeRepeated() || s.Class.About().SubmittedByCaller { // such a call needs a new approval
+		return
+	}
+	stop := fmt.Sprintf("To stop that, run writ decline %.8s", string(s.Nonce))
+	if s.StandingOrder != "" {
+		s.Remedy = "If its caller repeats it, it can run again under the standing order. " + stop
+	} else if doc, signed := in.document(); signed {
+		s.Remedy = "If it is repeated before " + doc.ExpiresAt.UTC().Format(time.RFC3339) + ", it can run again without a new approval. " + stop
+	}
 }
 
 // addPreparation describes a call that has reached neither people nor a standing order.
@@ -255,7 +275,8 @@ func (in *Streams) outcomeOf(void *op.Voided) Outcome {
 	// Older versions marked and kept guests without a stream of the guest.
 	markedGuest := marks != nil && !h.Order.AtOnce && !marks.At.Before(h.Made.At) && marks.At.Before(void.At)
 	lapsed := h.State != "" && void.VoidedBy == bin.ByBin && !void.At.Before(in.deadline())
-	tooLate := h.State != "" && !void.At.Before(h.Order.ExpiresAt)
+	stopsRepeats := in.Op.Started != nil && bin.IsCaller(void.VoidedBy) // a standing order could take the next call
+	tooLate := h.State != "" && !void.At.Before(h.Order.ExpiresAt) && !stopsRepeats
 	switch {
 	case markedGuest && bin.VoidedByKeep(&in.Op) && in.Guest.Order.SetAside != h.Order.SetAside:
 		return OutcomeKept

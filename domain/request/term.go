@@ -60,6 +60,22 @@ func (d *Desk) initTermBriefly(ctx context.Context, epoch uint64) error {
 	return d.initTerm(ctx, epoch)
 }
 
+// awaitOpenRequests returns an error unless this instance leads, and has cached the open requests.
+func (d *Desk) awaitOpenRequests(ctx context.Context) error {
+	epoch, err := d.leaderEpoch()
+	if err != nil {
+		return err
+	}
+
+	d.mu.Lock()
+	loaded := d.epoch == epoch
+	d.mu.Unlock()
+	if loaded {
+		return nil
+	}
+	return d.initTermBriefly(ctx, epoch)
+}
+
 func (d *Desk) loadOpenRequests(ctx context.Context, epoch uint64) error {
 	nonces, err := d.cfg.Requests.Open(ctx)
 	if err != nil {

@@ -19,8 +19,16 @@ func (o *Ops) InState(ctx context.Context, state op.State, vmid int, since time.
 	return o.nonces(ctx, Query{VMID: vmid, From: since}, func(listed Op) bool { return listed.Last == state })
 }
 
+// Attempted returns the operations on a guest, its volumes or its backups that began since a time, and can still take effect. It covers
+// every event on record, or fails. No index has the ops on volumes, so it scans all rows of that time.
+func (o *Ops) Attempted(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
+	// Those in flight count, because an op can go back and forth between the two while a caller reads other lists.
+	return o.nonces(ctx, Query{States: append(InFlight(), FailedClean), From: since, Current: true},
+		func(listed Op) bool { return listed.Target.Owner() == vmid })
+}
+
 func (o *Ops) nonces(ctx context.Context, q Query, wanted func(Op) bool) (nonces []op.Nonce, err error) {
-	if lag := o.view.Lag(); !lag.CaughtUp {
+	if lag := o.view.Lag(); !lag.CaughtUp && !q.Current {
 		return nil, cmp.Or(lag.Behind(), errors.New("the list of operations is being updated"))
 	}
 	q.Limit = MaxLimit

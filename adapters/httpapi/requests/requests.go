@@ -51,7 +51,7 @@ type OpRequest struct {
 	GuestWaits bool       `json:"guest_waits,omitzero" doc:"The target is a guest that waits for the day of another request outside the recycle bin, or belongs to one."`
 	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept before this request."`
 
-	Objections    []LastNo `json:"objections,omitempty" nullable:"false" doc:"Each person's open objection that the caller may read, newest first: a keep of this guest, or a decline of the same operation. A keep by writ itself comes last. Only GET of one open request returns them."`
+	Objections    []LastNo `json:"objections,omitempty" nullable:"false" doc:"The open objections that the caller may read, one for each person and reason: keeps of this guest, and declines of the same operation. Each person's newest comes first. A keep by writ itself comes last. Only GET of one open request returns them."`
 	LastNo        *LastNo  `json:"last_no,omitempty" doc:"The first entry of objections."`
 	LastNoUnknown bool     `json:"last_no_unknown,omitzero" doc:"The earlier orders couldn't all be read, so objections and last_no may be missing or outdated."`
 

@@ -36,7 +36,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 			// That write took the same lock, so every earlier destroy has ended or will fail, see fencing.
 			return f.isProtected(ctx, &config)
 		}
-		if f.willLift && (!planned || f.recorded.Before != now.Digest) {
+		if f.recordsWrite && (!planned || f.recorded.Before != now.Digest) {
 			f.protection = planFor(&config)
 			return false
 		}

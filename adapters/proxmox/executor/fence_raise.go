@@ -33,9 +33,9 @@ type fencing struct {
 	digest  string
 	// voidAt is when the guest's node refused the token.
 	voidAt time.Time
-	// willLift means that writ removes the protection later and so must recognise its own. recorded is what the ledger
+	// recordsWrite means that the write of the protection is recorded before it is sent. recorded is what the ledger
 	// has of that write, and protection what it will have.
-	willLift             bool
+	recordsWrite         bool
 	recorded, protection *op.Protection
 	// written means that the recorded write may have been sent and so may be what protects the guest.
 	written bool
@@ -68,8 +68,9 @@ func (f *fencing) addReason(format string, args ...any) {
 // means that ctx has ended.
 func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenced) (host.Fence, error) {
 	held := t.requestDescription().Protection
-	// If the fence can never be complete, a person removes the protection. In the recycle bin, it stays.
-	f := &fencing{host: h, attempt: t, willLift: t.Token.Name != "" && held == class.Respected && !t.Seen.Protection}
+	// The record lets writ recognise its own protection, and remove it later. In the recycle bin the protection stays, and the record
+	// shows that a person may have removed it to keep the guest. If the fence can never be complete, a person removes the protection.
+	f := &fencing{host: h, attempt: t, recordsWrite: t.Token.Name != "" && held == class.Respected}
 	if recorded != nil {
 		f.recorded, f.written = recorded.Protection, time.Since(recorded.At).Abs() < planLifetime
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -36,13 +37,44 @@ const (
 
 // The moments of the no.
 const (
-	whileDelayed    = "delayed" // a request waits for its day, a file isn't submitted yet, or a call's target can't be read
-	whileUnapproved = "unapproved"
-	whileLocked     = "locked"
-	whileNodeOff    = "node off"
-	whileClaimed    = "claimed"  // the op has started, but isn't announced
-	duringTakeover  = "takeover" // the leader has died with such an op
+	whileDelayed         = "delayed" // a request waits for its day, a file isn't submitted yet, or a call's target can't be read
+	whileUnapproved      = "unapproved"
+	whileLocked          = "locked"
+	whileNodeOff         = "node off"
+	whileClaimed         = "claimed"  // the op has started, but isn't announced
+	duringTakeover       = "takeover" // the leader has died with such an op
+	afterFailure         = "failed"   // an approved attempt has failed without effect
+	afterStandingFailure = "failed under a standing order"
 )
+
+// momentsIn has a row for each state of the order's op. A state without moments is one in which a no comes too late.
+var momentsIn = map[op.State][]string{
+	op.Absent:           {whileDelayed, whileUnapproved, whileLocked, whileNodeOff},
+	op.StateStarted:     {whileClaimed, duringTakeover},
+	op.StateLaunching:   nil,
+	op.StateTaskRunning: nil,
+	op.StateSucceeded:   nil,
+	op.StateFailedClean: {afterFailure, afterStandingFailure},
+	op.StateFailed:      nil,
+	op.StateVoided:      nil,
+}
+
+// allMoments fails the test unless every state from which an op can be claimed or announced has a moment.
+func allMoments(t *testing.T) (all []string) {
+	t.Helper()
+	for _, state := range op.States() {
+		_, noClaim := op.Transition(state, op.OnStarted)
+		_, noLaunch := op.Transition(state, op.OnLaunching)
+		canRun := noClaim == nil || noLaunch == nil
+
+		moments, hasRow := momentsIn[state]
+		if !hasRow || canRun != (len(moments) > 0) || canRun != state.CanBeStopped() {
+			t.Errorf("the state %q can run: %t, and can be stopped: %t; give it a matching row in momentsIn", state, canRun, state.CanBeStopped())
+		}
+		all = append(all, moments...)
+	}
+	return all
+}
 
 type combination struct {
 	no, destroy, moment string
@@ -51,6 +83,10 @@ type combination struct {
 
 func (c combination) isKeep() bool { return c.no == keepByNumber || c.no == keepByName }
 func (c combination) isStop() bool { return c.no == stopByPerson || c.no == stopByTool }
+
+func (c combination) hasFailed() bool {
+	return slices.Contains(momentsIn[op.StateFailedClean], c.moment)
+}
 
 // isUnrecorded reports whether writ has no record of the order. A submission records nothing while the guest can't be read.
 func (c combination) isUnrecorded() bool {
@@ -62,6 +98,12 @@ func (c combination) whyImpossible() string {
 	switch {
 	case c.destroy == signedFile && c.moment == whileUnapproved:
 		return "a file's signature is its approval"
+	case c.moment == afterStandingFailure && c.destroy != toolsCall:
+		return "a standing order only covers calls"
+	case c.isStop() && c.hasFailed():
+		return "a call's task ends with its failure"
+	case c.no == silence && c.hasFailed() && c.bin && c.destroy != signedFile:
+		return "a failed destroy strands a guest in the recycle bin, even without a no"
 	case c.isStop() && c.destroy != toolsCall:
 		return "only a call at the gateway has a task before it is announced"
 	case c.isStop() && c.bin && c.moment != whileDelayed:
@@ -79,7 +121,7 @@ func (c combination) advice() string {
 	switch {
 	case c.no == keepByName && c.destroy == signedFile && c.moment == whileNodeOff:
 		return "Try its number"
-	case c.isKeep() && c.destroy == signedFile && c.moment != whileClaimed:
+	case c.isKeep() && c.isUnrecorded():
 		return "writ void FILE"
 	case c.isStop() && c.moment == duringTakeover:
 		return "stop it again"
@@ -88,13 +130,13 @@ func (c combination) advice() string {
 }
 
 // losesGuest covers the control, and the limits under "Say no" in docs/requests.md: a client that stops its own task may call again,
-// and a signed file can run until people void it.
+// and a signed file that isn't on record can run until people void it.
 func (c combination) losesGuest() bool {
 	return c.no == silence || c.no == stopByTool || (c.isKeep() && c.advice() != "")
 }
 
 func TestEveryWayOfSayingNo(t *testing.T) {
-	for _, moment := range []string{whileDelayed, whileUnapproved, whileLocked, whileNodeOff, whileClaimed, duringTakeover} {
+	for _, moment := range allMoments(t) {
 		for _, bin := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s,bin=%t", moment, bin), func(t *testing.T) {
 				if moment != whileLocked || bin {
@@ -117,7 +159,8 @@ func playCombinations(w *world, moment string, bin bool) {
 		order.undo = briefUndo
 	}
 	w.setUndo(order.undo)
-	if moment == whileDelayed || moment == whileClaimed { // at the other moments, a call only waits if it needs people
+	// At the other moments, a call only waits if it needs people.
+	if moment == whileDelayed || moment == whileClaimed || moment == afterStandingFailure {
 		w.signAndAdd(alice, order)
 	}
 	var trials []*trial

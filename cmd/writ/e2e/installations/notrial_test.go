@@ -93,6 +93,8 @@ func (x *trial) reachMoment() {
 		w.must(w.Sim.Node(secondNode, pvesim.NodeControl{Up: new(false)}))
 		w.trouble(func() { w.must(w.Sim.Node(secondNode, pvesim.NodeControl{Up: new(true)})) })
 		x.approve()
+	case afterFailure, afterStandingFailure:
+		x.reachFailure()
 	default:
 		x.reachClaim()
 		if x.moment == duringTakeover {
@@ -128,6 +130,38 @@ func (x *trial) reachClaim() {
 		o, err := journal.LoadOp(w.T.Context(), store, store.LedgerID(), first)
 		return err == nil && o.State == op.StateStarted
 	})
+}
+
+// reachFailure lets the destroy fail without effect.
+func (x *trial) reachFailure() {
+	w := x.w
+	w.trouble(w.inject(cluster.Fault{
+		Kind: cluster.TaskFail, TaskType: "qmdestroy", VMID: x.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file",
+	}))
+	if x.moment == afterStandingFailure && !x.bin {
+		_ = x.call() // the failure is its answer, so there is no task
+		var list struct{ Ops []struct{ Nonce string } }
+		clocktest.Pass(time.Second)
+		w.ask(&list, "ops --all --guest", fmt.Sprint(x.guest.VMID))
+		x.nonce = list.Ops[0].Nonce
+	} else {
+		x.order()
+	}
+	if x.moment != afterStandingFailure {
+		x.approve()
+	}
+
+	var o op.Op
+	x.await("the failure", func() bool {
+		store := w.at.Service.Store
+		o, _ = journal.LoadOp(w.T.Context(), store, store.LedgerID(), op.Nonce(x.nonce))
+		return o.State == op.StateFailedClean
+	})
+
+	if x.destroy == plainRequest || x.destroy == shutdownRequest { // every reader of the ledger can submit its writ again
+		x.file = w.newFile("writ")
+		w.write(x.file, string(o.Started.Envelope))
+	}
 }
 
 func (x *trial) await(what string, happened func() bool) {
@@ -200,10 +234,10 @@ func (x *trial) approve() {
 
 // retry repeats what a program would repeat.
 func (x *trial) retry() {
-	switch x.destroy {
-	case signedFile:
-		x.approve()
-	case toolsCall:
+	switch {
+	case x.file != "":
+		x.w.run(alice, "submit --wait 0", x.file)
+	case x.destroy == toolsCall:
 		_ = x.call() // the guest's fate counts
 	}
 }

@@ -12,7 +12,7 @@ import (
 // damage reads the ops that failed half-way, and those that succeeded on the same targets. The view sorts ops by their start, which
 // can be days before their end. Each query reads one page, so that a busy ledger can't slow the status down.
 func (l look) damage(ctx context.Context) ([]attention.Entry, error) {
-	view, damaged := status.New(l.service.views.statuses), make(map[string]bool)
+	view, damaged := status.New(l.service.views.of(status.View{})), make(map[string]bool)
 	q := status.Query{From: l.now.AddDate(0, 0, -7), Current: true, Limit: status.MaxLimit}
 	q.Selects = func(o *status.Op) bool {
 		return o.Effect == op.EffectPartial && l.now.Sub(o.Since) < attention.DamageShown

@@ -39,7 +39,7 @@ func (l look) backgroundWork(context.Context) (all []attention.Entry, _ error) {
 	if s.Engine.Leadership().Leads {
 		all = s.background.failures.Entries()
 	}
-	for _, view := range s.views.byName() {
+	for _, view := range s.views.byName {
 		if err := view.Lag().Err; err != nil {
 			all = append(all, attention.UpdatingLists.Failed(err))
 			break

@@ -71,7 +71,7 @@ func (s *binSite) awaitWaiting(guests int) {
 func (s *binSite) startAfterHistory() {
 	s.tb.Helper()
 	s.start()
-	for _, view := range s.service.views.byName() {
+	for _, view := range s.service.views.byName {
 		for !view.Lag().CaughtUp {
 			s.must(view.Lag().Err)
 			sleep(50 * time.Millisecond)

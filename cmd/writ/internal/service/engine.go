@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"time"
@@ -71,7 +70,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
 	s.standingOrders = standing.NewBook(s.metrics.Store(s.features), clock.System{})
 	s.Host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
-		return status.New(s.views.statuses).FailedRemovals(ctx, s.Store, vmid)
+		return status.New(s.views.of(status.View{})).FailedRemovals(ctx, s.Store, vmid)
 	}
 	store := s.metrics.Store(s.features)
 	var tracer engine.Tracer
@@ -85,7 +84,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,
 		Log:               s.opts.Log,
-		Pending:           recoveryqueue.InFlight(s.Store, s.views.inFlight),
+		Pending:           recoveryqueue.InFlight(s.Store, s.views.of(&recoveryqueue.Queue{})),
 		OpLaunched:        client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteOp,
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),
@@ -145,7 +144,13 @@ func (e promptEngine) checkViews(ctx context.Context) error {
 	if route.Ended(e.Ready()) {
 		return nil
 	}
-	return cmp.Or(e.views.inFlight.CheckBuilt(ctx), e.views.attempts.CheckBuilt(ctx))
+
+	for _, name := range ViewsNeededToStart {
+		if err := e.views.byName[name].CheckBuilt(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (e promptEngine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {

@@ -75,7 +75,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		FindGuest:         s.Host.FindGuest,
 		RunningContainers: s.Host.RunningContainers,
 		HAConfig:          s.Host.HAConfig,
-		HadOp:             status.New(s.views.statuses).HadGuest,
+		HadOp:             status.New(s.views.of(status.View{})).HadGuest,
 		Waiting:           waiting,
 		Recycled:          lastRecycled,
 		Patience:          s.opts.Patience,

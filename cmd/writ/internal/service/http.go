@@ -29,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -153,18 +154,18 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 	}
 	return httpapi.Config{
 		Engine: keepingEngine{s.promptEngine(), s.Desk, s.views.opsInFlight},
-		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Forks: s.forks, Queue: s.views.opsInFlight, QueueLag: s.views.inFlight.Lag,
+		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Forks: s.forks, Queue: s.views.opsInFlight, QueueLag: s.views.of(&recoveryqueue.Queue{}).Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
 			People: h.people, Removed: s.pastPolicies.Removed,
 			URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
 		},
 		Ops: ops.Config{
-			Status: status.New(s.views.statuses), Applied: appliedkeys.New(s.views.appliedKeys),
+			Status: status.New(s.views.of(status.View{})), Applied: appliedkeys.New(s.views.of(appliedkeys.View{})),
 			ReadTarget: func(ctx context.Context, in op.Intent) (op.Observed, error) {
 				return request.ReadTarget(ctx, s.Host, in)
 			},
-			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.stories),
+			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.of(storyview.View{})),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
 			ReadGuest: s.Host.ReadGuest,
 		},
@@ -184,7 +185,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
 		LastUses: func(ctx context.Context) (map[string]time.Time, error) {
-			return keyview.LastUses(ctx, s.views.keys)
+			return keyview.LastUses(ctx, s.views.of(keyview.View{}))
 		},
 		Audience: s.Audience, Policy: s.policyInForce, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,

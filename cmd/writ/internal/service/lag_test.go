@@ -44,7 +44,7 @@ func TestReadersMissNothingWhileViewsLag(t *testing.T) {
 			if own, err := (outsideWatch{s}).startedByOp(ctx, task); !own || err != nil {
 				t.Errorf("views %s late: got %t, %v, want the task recognised as writ's", late, own, err)
 			}
-			ops := status.New(s.views.statuses)
+			ops := status.New(s.views.of(status.View{}))
 			if had, err := ops.HadGuest(ctx, task.Target.Guest.VMID); !had || err != nil {
 				t.Errorf("views %s late: got %t, %v, want the VMID counted as used", late, had, err)
 			}
@@ -55,11 +55,11 @@ func TestReadersMissNothingWhileViewsLag(t *testing.T) {
 				t.Errorf("views %s late: got %v, %v, want the op in flight", late, nonces, err)
 			}
 			requesttest.NewStory(t, m, viewtest.Nonce(2)).Made("bot", "alice")
-			if page, _, err := requests.New(s.views.requests, s.Store).List(ctx, "", request.Query{Limit: 1}, 0); len(page) != 1 || err != nil {
+			if page, _, err := requests.New(s.views.of(requests.View{}), s.Store).List(ctx, "", request.Query{Limit: 1}, 0); len(page) != 1 || err != nil {
 				t.Errorf("views %s late: got %v, %v, want the new request", late, page, err)
 			}
 			viewtest.NewStory(t, m, viewtest.Nonce(3)).Voided()
-			if page, err := appliedkeys.Current(s.views.appliedKeys).List(ctx, 0, 1); len(page.Entries) != 1 || err != nil {
+			if page, err := appliedkeys.Current(s.views.of(appliedkeys.View{})).List(ctx, 0, 1); len(page.Entries) != 1 || err != nil {
 				t.Errorf("views %s late: got %v, %v, want the void nonce", late, page.Entries, err)
 			}
 		})

@@ -11,7 +11,7 @@ import (
 
 func (s *Service) leftovers() leftover.Book {
 	return leftover.Book{Store: s.metrics.Store(s.Store), Clock: clock.System{}, List: func(ctx context.Context) ([]leftover.Disk, error) {
-		return status.New(s.views.statuses).Leftovers(ctx, s.Store)
+		return status.New(s.views.of(status.View{})).Leftovers(ctx, s.Store)
 	}}
 }
 

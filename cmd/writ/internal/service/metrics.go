@@ -27,7 +27,7 @@ func (m metricSources) register() {
 		}
 	}
 	views, filters := make(map[string]func() projections.Lag), make(map[string]eventstore.Filter)
-	for name, v := range s.views.byName() {
+	for name, v := range s.views.byName {
 		views[name], filters[name] = v.Lag, v.Filter()
 	}
 	s.metrics.Watch(metrics.Sources{

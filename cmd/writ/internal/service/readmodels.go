@@ -36,15 +36,6 @@ func DeleteViews(dir string) error {
 	return nil
 }
 
-// ViewNames are the views of a service.
-var ViewNames = []string{
-	"appliedkeys", "attempts", "guests", "keys", "orders", "recoveryqueue", "requests", "seal", "status", "stories", "traces",
-}
-
-// ViewsNeededToStart are the views that must be complete before anything is launched. If one missed an
-// operation in flight, another one could get its target.
-var ViewsNeededToStart = []string{"attempts", "recoveryqueue"}
-
 // openView returns a view. Version b937523 could keep two copies of it, and a note of which one was in
 // use. That version uses the first copy if the note is missing, so the note is deleted first.
 func openView(ctx context.Context, store *pebbleviews.Store, name string) (*pebbleviews.View, error) {

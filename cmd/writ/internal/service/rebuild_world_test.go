@@ -316,6 +316,7 @@ func TestKeepDuringBuildWorksOrNamesTheView(t *testing.T) {
 	}{
 		{"guests", "105", true},
 		{"requests", "105 911", true},
+		{"status", "100", false}, // which doesn't wait, so its failed orders count
 		{"guests", "target", false},
 		{"guests", "100", false},
 		{"recoveryqueue", "100", false}, // which doesn't wait, so its ops in flight count
@@ -343,15 +344,7 @@ func TestSlowViewOfLongLedgerDelaysNoKeep(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)
-		// Views that share a replay can only be a few pages apart, and these events fill many more.
-		for i := range 100 {
-			filler := make([]eventstore.Proposed, 60)
-			for j := range filler {
-				filler[j] = eventstore.Proposed{ID: [16]byte{1, byte(i), byte(j)}, Type: "Filled", Data: []byte("{}"), Metadata: []byte("{}")}
-			}
-			_, err := w.Service.Store.Append(t.Context(), eventstore.StreamID(fmt.Sprint("filler-", i)), eventstore.NoStream(), filler...)
-			sitetest.NoError(t, err)
-		}
+		lengthenLedger(w)
 		restartWithout(w, "seal", nil)
 		code, out := writtest.Run(t, func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") },
 			"keep", "--url", w.Service.URL, "105")
@@ -359,4 +352,59 @@ func TestSlowViewOfLongLedgerDelaysNoKeep(t *testing.T) {
 			t.Errorf("the guest isn't kept: got %d and\n%s", code, out)
 		}
 	})
+}
+
+// lengthenLedger adds many pages of events. Views that share a replay can only be a few pages apart.
+func lengthenLedger(w *servicetest.World) {
+	t := w.T
+	for i := range 100 {
+		filler := make([]eventstore.Proposed, 60)
+		for j := range filler {
+			filler[j] = eventstore.Proposed{ID: [16]byte{1, byte(i), byte(j)}, Type: "Filled", Data: []byte("{}"), Metadata: []byte("{}")}
+		}
+		_, err := w.Service.Store.Append(t.Context(), eventstore.StreamID(fmt.Sprint("filler-", i)), eventstore.NoStream(), filler...)
+		sitetest.NoError(t, err)
+	}
+}
+
+func TestKeepCancelsOpenRequestWhileStatusIsBuilt(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		alice := request.Caller{Name: "alice"}
+		r, err := w.Service.Desk.Make(t.Context(), alice, sitetest.Destroy105())
+		sitetest.NoError(t, err)
+		lengthenLedger(w)
+		restartWithout(w, "status", nil)
+
+		_, text := askDuringBuild(w, "status", "POST", w.Service.URL+"/v1/bin/qemu/105/keep", `{"reason":"in use"}`)
+		if !strings.Contains(text, request.NotSafe) || !strings.Contains(text, "writ void") {
+			t.Errorf("the keep couldn't look for failed orders, but says %s", text)
+		}
+		if s, err := w.Service.Desk.Status(t.Context(), alice, r.Nonce); s.Outcome != request.OutcomeDeclined {
+			t.Errorf("the open request is %s, %v", s.Word(), err)
+		}
+	})
+}
+
+func TestApprovalOnlyWaitsForTheViewThatAKeepNeeds(t *testing.T) {
+	for view, waits := range map[string]bool{"requests": true, "status": false} {
+		bubbletest.Run(t, func(t *testing.T) {
+			w := servicetest.NewWorld(t)
+			r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, sitetest.Destroy105())
+			sitetest.NoError(t, err)
+			release := restartWithout(w, view, nil)
+
+			w.Sign(r)
+			clocktest.Pass(time.Minute)
+			if _, exists := w.Sim.Guest(105); exists != waits {
+				t.Errorf("while the view %s is built, the guest exists: %t", view, exists)
+			}
+
+			release()
+			clocktest.Pass(time.Minute)
+			if _, exists := w.Sim.Guest(105); exists {
+				t.Errorf("the request doesn't run once the view %s is built", view)
+			}
+		})
+	}
 }

@@ -152,7 +152,8 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	p.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: gate.On{VMIDs: []string{"100-199"}}}}
 	_, err = w.book.Enforce(w.t.Context(), p, op.Digest{})
 	w.must(err)
-	s := &Service{Host: host, views: views{attempts: runner, announcedAttempts: announced}, opts: Options{Log: log}}
+	byName := map[string]*projections.Runner{announced.Name(): runner}
+	s := &Service{Host: host, views: views{byName: byName, announcedAttempts: announced}, opts: Options{Log: log}}
 	s.userConfig.service = s
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),

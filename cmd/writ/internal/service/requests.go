@@ -34,16 +34,19 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	s := p.service
 	limits := s.opts.Config.Limits
 	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
+	ops := status.New(s.views.of(status.View{}))
+
 	var err error
 	s.Desk, err = request.NewDesk(request.Config{
 		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.promptEngine(), Host: s.Host,
-		Requests: requests.New(s.views.requests, s.Store), OnGuest: status.New(s.views.statuses).OnGuest, Detacher: s.Host,
+		Requests: requests.New(s.views.of(requests.View{}), s.Store), OnGuest: ops.OnGuest, Detacher: s.Host,
 		Guests: func(ctx context.Context) ([]string, error) {
-			return guests.New(s.views.guests, s.Store).Streams(ctx, clock.System{}.Now())
+			return guests.New(s.views.of(guests.View{}), s.Store).Streams(ctx, clock.System{}.Now())
 		},
-		Ended: orderview.Reader(s.views.orders, s.Store),
-		InBin: s.views.bin.Current, Unfinished: s.unfinished, OpsIn: status.New(s.views.statuses).InState,
+		Ended:     orderview.Reader(s.views.of(orderview.View{}), s.Store),
+		Attempted: ops.Attempted,
+		InBin:     s.views.bin.Current, Unfinished: s.unfinished, OpsIn: ops.InState,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,
@@ -56,7 +59,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	w.every(request.ReconcileEvery, func(ctx context.Context) { _ = s.Desk.SettleRestore(ctx) }) // look.restore lists a failure
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
 		err := s.Desk.Reconcile(ctx)
-		if err != nil && cmp.Or(s.views.requests.Lag().Behind(), s.views.guests.Lag().Behind()) != nil {
+		if err != nil && cmp.Or(s.views.of(requests.View{}).Lag().Behind(), s.views.of(guests.View{}).Lag().Behind()) != nil {
 			return // views.attention lists the build
 		}
 		if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
@@ -81,14 +84,14 @@ func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) 
 
 // openCalls lists the gateway's calls that are being prepared.
 func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order, error) {
-	return requests.New(s.views.requests, s.Store).OpenCalls(ctx, now)
+	return requests.New(s.views.of(requests.View{}), s.Store).OpenCalls(ctx, now)
 }
 
 // unfinished lists the open calls, and then the ops in flight, so that it can't miss a call that becomes an op.
 func (s *Service) unfinished(ctx context.Context) ([]op.Nonce, error) {
 	calls, err := s.openCalls(ctx, clock.System{}.Now())
 	var nonces []op.Nonce
-	unread := s.views.inFlight.ReadCurrent(ctx, func(view projections.ViewReader, _ eventstore.Cursor) (err error) {
+	unread := s.views.of(&recoveryqueue.Queue{}).ReadCurrent(ctx, func(view projections.ViewReader, _ eventstore.Cursor) (err error) {
 		nonces, err = recoveryqueue.New(view).Nonces(ctx)
 		return err
 	})

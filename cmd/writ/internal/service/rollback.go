@@ -28,8 +28,10 @@ func (r rollbackChecks) detection() leader.Detection {
 	return leader.Detection{
 		HighWater: highwater.At(c.Store.HighWater), Foreign: r.foreignAttempts, HostTime: s.Host.Time,
 		Register: s.Host.Register(), Announced: r.announcedAt, Every: compareEvery,
-		HostFull: func(ctx context.Context) error { return s.userConfig.watch(ctx, s.views.attempts.Lag().Applied) },
-		Shared:   s.opts.Config.Store.Remote(), CheckSpace: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
+		HostFull: func(ctx context.Context) error {
+			return s.userConfig.watch(ctx, s.views.of(&attempts.Announced{}).Lag().Applied)
+		},
+		Shared: s.opts.Config.Store.Remote(), CheckSpace: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
 		Checked: s.reportTo(attention.ComparingHost), Swept: s.reportTo(attention.SweepingTokens),
 	}
 }
@@ -62,8 +64,8 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 		return nil
 	}
 	// The view only saves a search of the ledger, so its errors don't matter. The stored view also works during an outage.
-	if _ = s.views.attempts.Read(ctx, dropKnown); len(at) > 0 {
-		_ = s.views.attempts.ReadCurrent(ctx, dropKnown)
+	if _ = s.views.of(&attempts.Announced{}).Read(ctx, dropKnown); len(at) > 0 {
+		_ = s.views.of(&attempts.Announced{}).ReadCurrent(ctx, dropKnown)
 	}
 	if len(at) == 0 {
 		return nil, nil

@@ -18,7 +18,7 @@ func (p sealsPart) start(_ context.Context, w *workers) error {
 	sealer := seal.Sealer{
 		Store: s.Store, Agent: s.opts.Config.Agent, Instance: s.opts.Config.Instance,
 		Current: func(ctx context.Context) (seal.State, error) {
-			return sealview.Current(ctx, s.views.seal, s.Store.LedgerID())
+			return sealview.Current(ctx, s.views.of(sealview.View{}), s.Store.LedgerID())
 		},
 		Changes:   func() string { return "" },
 		Suspended: s.Engine.Suspended, Every: cmp.Or(s.opts.SealEvery, seal.Every), Clock: clock.System{}, Log: s.opts.Log,

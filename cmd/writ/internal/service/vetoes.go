@@ -34,7 +34,7 @@ func (v *vetoes) start(ctx context.Context, w *workers) (err error) {
 	if s.Host.Entries() == nil {
 		return nil
 	}
-	v.traces, err = restore.NewTraces(ctx, s.Store.Store, s.Host.Entries(), s.provenance.Accepted, traceview.Index(s.views.traces))
+	v.traces, err = restore.NewTraces(ctx, s.Store.Store, s.Host.Entries(), s.provenance.Accepted, traceview.Index(s.views.of(traceview.View{})))
 	if err != nil {
 		return err
 	}

@@ -57,8 +57,9 @@ func withCopies(t *testing.T, test func(t *testing.T, copyWith func(...rawEvent)
 				views: views{announcedAttempts: attempts.New(viewtest.NewMemory())},
 			}}
 			// The view never runs, so the ledger decides.
-			c.views.attempts = projections.New(c.Store, "memory", viewtest.NewMemory(), new(attempts.Announced), slog.New(slog.DiscardHandler))
-			c.views.attempts.LimitWaits(buildPatience)
+			view := projections.New(c.Store, "memory", viewtest.NewMemory(), new(attempts.Announced), slog.New(slog.DiscardHandler))
+			c.views.byName = map[string]*projections.Runner{"attempts": view}
+			view.LimitWaits(buildPatience)
 			c.record(events...)
 			return c
 		})

@@ -37,7 +37,7 @@ the running service, which takes the scope backup. While the service is stopped,
 --config: the next start rebuilds the views, and launches nothing until
 ` + strings.Join(service.ViewsNeededToStart, " and ") + ` are complete. Without a VIEW all are rebuilt:
 ` + strings.Join(service.ViewNames, ", ") + `.
-The last one is behind writ ops ls.`,
+The view status is behind writ ops ls.`,
 		ValidArgs: service.ViewNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {

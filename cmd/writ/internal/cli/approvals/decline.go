@@ -26,8 +26,9 @@ func newDeclineCmd(a *app) *cobra.Command {
 		Short: "Say no to requests, so that they never run",
 		Long: `Declines requests. They never run, even if people have approved them. A guest
 that waits for such a request is kept. Declining needs no key, and repeating
-it is safe. It also takes the id of a tool's delayed call, or of an operation
-that writ hasn't sent to Proxmox VE yet.
+it is safe. It also takes the id of a tool's delayed call, of an operation
+that writ hasn't sent to Proxmox VE yet, or of one that has failed without
+effect and could run again.
 
 Who may decline:
   - the people who hold the role that approves the request

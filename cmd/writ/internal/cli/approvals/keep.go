@@ -32,8 +32,9 @@ func newKeepCmd(a *app) *cobra.Command {
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
 and stays switched off. No earlier writ can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
-If the guest doesn't wait, this only declines the calls and requests that could take its data.
-Signed writ files and standing orders then stay valid.
+If the guest doesn't wait, this only declines the calls and requests that could take its data,
+and the orders of the last 30 days that have failed without effect. Standing orders then stay valid,
+and so do signed writ files that were never submitted.
 
 Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
 still are, and the exit code is that of the first failure.

@@ -1,0 +1,72 @@
+package service
+
+import (
+	"slices"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/traceview"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/attempts"
+	"github.com/writ-pve/writ/projections/guests"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
+	"github.com/writ-pve/writ/projections/requests"
+	"github.com/writ-pve/writ/projections/seal"
+	"github.com/writ-pve/writ/projections/status"
+)
+
+// viewTable lists all views. A row is enough to start a view, to monitor it, and to let people rebuild it.
+func viewTable(ledger journal.Ledger) []viewRow {
+	return []viewRow{
+		{projection: &attempts.Announced{}, replay: firstReplay, neededToStart: true},
+		{projection: &recoveryqueue.Queue{}, replay: firstReplay, neededToStart: true},
+		{projection: requests.View{}, replay: firstReplay},
+		{projection: status.View{}, replay: mainReplay},
+		{projection: appliedkeys.View{}, replay: mainReplay},
+		{projection: guests.View{}, replay: mainReplay},
+		{projection: seal.View{}, replay: mainReplay, rebuildsItself: true},
+		{projection: traceview.View{}, replay: mainReplay, rebuildsItself: true},
+		{projection: storyview.View{}, replay: mainReplay, rebuildsItself: true},
+		{projection: keyview.View{}, replay: mainReplay, rebuildsItself: true},
+		{projection: orderview.New(ledger), replay: lastReplay, rebuildsItself: true},
+	}
+}
+
+// A viewRow says how the service runs one view.
+type viewRow struct {
+	projection projections.Projection
+	replay     int
+	// neededToStart: nothing is launched until the view is complete. If it missed an op in flight, another op could get that target.
+	neededToStart bool
+	// rebuildsItself: the view is cleared if it holds events that the ledger lacks, where any other view stops the service. That suits
+	// views that also hold the alarms or sign-ins of an old copy that ran by mistake, which must not keep the newest copy from starting.
+	rebuildsItself bool
+}
+
+// Empty views are built in three replays of the ledger, because the slowest view sets the pace of its replay.
+const (
+	firstReplay = iota // the views that ops and keeps need
+	mainReplay
+	lastReplay // views that read streams, and that nothing waits for
+	replayCount
+)
+
+var (
+	// ViewNames are the views of a service, sorted.
+	ViewNames = viewNames(func(viewRow) bool { return true })
+	// ViewsNeededToStart are the views that must be complete before anything is launched.
+	ViewsNeededToStart = viewNames(func(row viewRow) bool { return row.neededToStart })
+)
+
+func viewNames(wanted func(viewRow) bool) (names []string) {
+	for _, row := range viewTable(nil) {
+		if wanted(row) {
+			names = append(names, row.projection.Name())
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,104 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// unfinishedTimeout limits how long a view that is being rebuilt can delay a keep.
+const unfinishedTimeout = 3 * time.Second
+
+// A sweep declines the orders that could take data from a guest. It goes on after an error, so that one order shields no other.
+type sweep struct {
+	desk   *Desk
+	by     Caller
+	vmid   int
+	reason string
+	waits  bool // the guest waits, so its keep bars every order that isn't under way
+
+	declined Request // one of the orders, if there were any
+	failed   error   // the first
+	unlisted error   // why orders that can run again may be left
+}
+
+func (s *sweep) run(ctx context.Context) {
+	s.declineOpen(ctx)
+	if s.waits || s.desk.cfg.Attempted == nil {
+		return
+	}
+
+	// This comes second, because it is slower, and an open order can become one of these.
+	cfg := s.desk.cfg
+	attempted, err := cfg.Attempted(ctx, s.vmid, cfg.Clock.Now().Add(-gate.MaxLifetime))
+	if err != nil {
+		s.unlisted = unavailable("an order that has failed without effect can run again, and such orders can't be listed: %v. "+
+			"If you know of one, cancel it with writ void", err)
+	}
+	s.declineEach(ctx, attempted)
+
+	if len(attempted) > 0 { // a tool may have repeated its call as a new order before the void
+		s.declineOpen(ctx)
+	}
+}
+
+// declineOpen declines the gateway's open calls, the ops in flight and the open requests.
+func (s *sweep) declineOpen(ctx context.Context) {
+	nonces := s.listUnfinished(ctx)
+	if !s.waits { // last, because a call can become a request
+		nonces = append(nonces, s.desk.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == s.vmid })...)
+	}
+	s.declineEach(ctx, nonces)
+}
+
+func (s *sweep) listUnfinished(ctx context.Context) []op.Nonce {
+	if s.desk.cfg.Unfinished == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, unfinishedTimeout)
+	defer cancel()
+
+	nonces, err := s.desk.cfg.Unfinished(ctx)
+	if err != nil && s.failed == nil {
+		s.failed = unavailable("the calls and operations can't be listed: %v. If you know of one, cancel it with writ void", err)
+	}
+	return nonces
+}
+
+func (s *sweep) declineEach(ctx context.Context, nonces []op.Nonce) {
+	for _, n := range nonces {
+		if err := s.decline(ctx, n); !isCorrupt(err) { // such an order can't run
+			s.failed = cmp.Or(s.failed, err)
+		}
+	}
+}
+
+func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
+	order, err := s.desk.Status(ctx, Caller{ReadsAll: true}, n)
+	if err != nil {
+		return err
+	}
+
+	takesData := order.Target.Owner() == s.vmid && bin.CanBeHeld(op.Intent{Class: order.Class, Target: order.Target})
+	canRun := !order.IsOver() || order.canBeRepeated()
+	endsWithKeep := s.waits && order.Guest != ""
+	if !takesData || !canRun || endsWithKeep {
+		return nil
+	}
+
+	declined, err := s.desk.Withdraw(ctx, s.by, n, s.reason)
+	if err != nil {
+		return err
+	}
+
+	// If a later order has destroyed the guest, people must not read that their no came in time.
+	cameTooLate := order.IsOver() && s.desk.opThatDestroyedGuest(ctx, order.Target, order.EndedAt) != ""
+	if !cameTooLate {
+		s.declined = declined
+	}
+	return nil
+}

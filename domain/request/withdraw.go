@@ -1,0 +1,134 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Withdraw ends an order. It voids the nonce first, so no signature can run the op any more. It returns an error if that comes too
+// late: see [op.State.CanBeStopped]. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
+func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
+	epoch, err := d.leaderEpoch()
+	if err != nil {
+		return Request{}, err
+	}
+	reason = cmp.Or(reason, NoReason)
+
+	h, err := d.load(ctx, n)
+	if errors.Is(err, ErrNotFound) {
+		return d.declineOrder(ctx, by, n, reason)
+	} else if err != nil {
+		return Request{}, err
+	}
+	if err := d.checkDecline(ctx, by, h); err != nil {
+		return Request{}, err
+	}
+
+	g, keeps, err := d.prepareKeep(ctx, epoch, h)
+	if err != nil {
+		return Request{}, err
+	}
+	if keeps {
+		if err := d.keepGuest(ctx, epoch, g, by, reason); err != nil {
+			return Request{}, undecidedKeep(err)
+		}
+		return d.showKept(ctx, h)
+	}
+
+	h, err = d.voidWhileOpen(ctx, epoch, h, by.Name, reason)
+	if err != nil {
+		d.markDirty(n)
+		return Request{}, err
+	}
+	return d.withdrawEnded(ctx, epoch, by, h, reason)
+}
+
+// checkDecline returns why a caller may not end a request. The holders of its role may while it can run, and can repeat their decline.
+func (d *Desk) checkDecline(ctx context.Context, by Caller, h History) error {
+	refusal := by.checkWithdraw(h)
+	if refusal == nil || !d.holdsRole(ctx, by, h.Order.Role) {
+		return refusal
+	}
+
+	e, withdrawn := h.End.(*Withdrawn)
+	if h.State == StateOpen || (withdrawn && e.By == by.Name) {
+		return nil
+	}
+
+	o, err := d.opOf(ctx, h)
+	if err != nil || h.isOutlivedBy(&o) || (o.Voided != nil && o.Voided.VoidedBy == by.Name) {
+		return err
+	}
+	return refusal
+}
+
+// voidWhileOpen voids an open request and its shutdown, and returns the request with its end.
+func (d *Desk) voidWhileOpen(ctx context.Context, epoch uint64, h History, by, reason string) (History, error) {
+	// An announced attempt can't be voided. If it has failed without effect by the end, another would follow.
+	for h.State == StateOpen {
+		if err := d.withdrawShutdown(ctx, epoch, h, by, reason); err != nil {
+			return h, err
+		}
+		if err := d.void(ctx, h.Made.Nonce, by, reason); err != nil {
+			return h, err
+		}
+
+		now, o, err := d.endIfDue(ctx, epoch, h.Made.Nonce)
+		if err != nil || o.State == op.StateVoided {
+			return now, err
+		}
+		h = now
+	}
+	return h, nil
+}
+
+// withdrawEnded finishes the Withdraw of a request that is no longer open. The caller may decline it.
+func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h History, reason string) (Request, error) {
+	switch o, err := d.opOf(ctx, h); {
+	case err != nil:
+		return Request{}, err
+	case h.isOutlivedBy(&o):
+		by.Voids = true
+		return d.declineOrder(ctx, by, h.Made.Nonce, reason)
+	case h.State == StateSubmitted:
+		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record")
+	case h.State == StateExpired:
+		return Request{}, refused(reasonNotOpen, "", "the request has expired")
+	}
+
+	// An approval may have made it the guest's order before it was void.
+	g, keeps, err := d.prepareKeep(ctx, epoch, h)
+	if keeps && err == nil {
+		err = d.keepGuest(ctx, epoch, g, by, reason)
+	}
+	if err != nil {
+		return Request{}, err
+	}
+
+	if err := d.confirmKept(ctx, h); err != nil {
+		return Request{}, err
+	}
+	return d.show(ctx, h), nil
+}
+
+// isOutlivedBy reports whether a no to an ended request is a no to its op. A request ends with its first attempt, but callers can
+// repeat that one.
+func (h History) isOutlivedBy(o *op.Op) bool {
+	if o.State == op.StateVoided { // the no is being repeated
+		return h.State == StateSubmitted && !h.hasWait()
+	}
+	return o.Started != nil && o.State.CanBeStopped()
+}
+
+// opOf reads a request's op, and words the error for callers.
+func (d *Desk) opOf(ctx context.Context, h History) (op.Op, error) {
+	o, err := d.loadOp(ctx, h.Made.Nonce)
+	if err != nil {
+		return o, unavailable("its op can't be read: %v", journal.Redact(h.Made.Nonce, err))
+	}
+	return o, nil
+}
