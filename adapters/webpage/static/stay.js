@@ -1,6 +1,7 @@
 // A guest's stay in the recycle bin, as GET /v1/bin lists it.
 
 import { insisting, textOf } from './api.js';
+import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
@@ -101,7 +102,7 @@ export function keeper({ session, signal }, draw, look) {
 
   // burstNote offers to keep all guests of a burst.
   function burstButton({ by, since, guests }) {
-    const busy = guests.some(g => keeping.has(g.nonce));
+    const busy = guests.every(g => keeping.has(g.nonce));
     return element('div', { key: `burst ${guests.at(-1).nonce}` },
       element('p', {}, element('b', {}, `${by} removed ${guests.length} guests`), element('small', {}, 'the first ', time(since, 'within'))),
       element('button', {
@@ -141,6 +142,9 @@ export function requester({ get, post, go, session, signal }, draw) {
 
   async function request(g) {
     if (busy) return;
+    const question = `Repeat the request for ${targetText(g)}?`;
+    if (!await askFirst({ question, more: 'The new request quotes the earlier reason, and needs new approvals.' }, signal)) return;
+
     [busy, said] = [true, ''];
     draw();
     try {

@@ -1,6 +1,7 @@
 // The recycle bin: guests that are destroyed on their day, unless people keep them.
 
 import { textOf } from '../api.js';
+import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
 import { fromBase64 } from '../order/bytes.js';
@@ -51,13 +52,20 @@ export async function show(place, _params, context) {
 
   // destroyNow requests the guest's own operation without the wait, and shows the request, which people then sign.
   async function destroyNow(g) {
+    const answer = await askFirst({
+      question: `Destroy ${targetText(g)} now?`,
+      more: 'As soon as people approve your request, the guest is destroyed for good, and can’t be kept any more.',
+      needsReason: true,
+    }, context.signal);
+    if (!answer) return;
+
     [requesting, refusal] = [true, ''];
     draw();
     try {
       const { class: cls, params, set_aside } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
       const made = await post('/v1/requests', {
         intent: { class: cls, target: { guest: g.target.guest }, params },
-        reason: 'its space is needed',
+        reason: answer.reason,
         at_once: true,
         set_aside,
       });
@@ -96,14 +104,8 @@ export async function show(place, _params, context) {
               ' is destroyed for good on its day' +
               (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
       element('div', { class: 'column wide rows' },
-        unreadable > 0 && element('p', { key: 'unreadable' },
-          stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
-          ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
-        keep.said(),
-        again.said(),
-        refused(),
-        keep.bursts(guests),
         guests.length > 0 && table(),
+        notes(),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
           factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),
           offersNow && element('p', { class: 'more' },
@@ -112,6 +114,18 @@ export async function show(place, _params, context) {
           element('p', { class: 'measure' },
             'writ takes back its own changes to the guest’s autostart and protection, but doesn’t start it. ' +
               'The record says who kept it.'))));
+  }
+
+  // notes come and go. They stand below the table, so that they never move a button from under the reader's finger.
+  function notes() {
+    return element('div', { class: 'tray', key: 'notes' },
+      unreadable > 0 && element('p', { key: 'unreadable' },
+        stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
+        ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
+      keep.said(),
+      again.said(),
+      refused(),
+      keep.bursts(guests));
   }
 
   function table() {

@@ -4,6 +4,7 @@ import { element, icon, renew } from '../element.js';
 import { textOf } from '../api.js';
 import { backupFact, backupOf, factList, openInHost } from '../facts.js';
 import { decodeObstacle, differenceOf } from '../phrases.js';
+import { repeatNote } from '../repeat.js';
 import { unknownText } from '../rows.js';
 import { withReadersTimes } from '../time.js';
 import { story, storyOf, storyOfRequest } from '../story.js';
@@ -19,22 +20,26 @@ export async function show(place, [nonce], context) {
     throw problem;
   });
   const left = request && backupOf(request.plan);
-  let before, log, verified = false;
+  let before, log, verified = false, redraw;
+  const repeat = repeatNote(context, () => redraw(), look);
 
-  await context.follow(async () => {
+  await context.follow(look);
+
+  async function look() {
     const op = await get(`/v1/ops/${encodeURIComponent(nonce)}`).catch(problem => {
       if (problem.status === 404 && request) context.go(`#/request/${nonce}`); // it still needs approvals
       throw problem;
     });
     nonce = op.nonce ?? nonce; // a guest's story only has its first digits
     const waiting = over.includes(op.state) && !op.corrupt ? undefined : (await get('/v1/recovery')).ops.find(o => o.nonce === nonce);
-    draw(op, waiting);
-    if (op.state === 'succeeded') verify(() => draw(op, waiting));
+    redraw = () => draw(op, waiting);
+    redraw();
+    if (op.state === 'succeeded') verify();
     return !over.includes(op.state) || isRetried(op);
-  });
+  }
 
   // verify asks once whether the backup that is left is intact: a Proxmox Backup Server knows.
-  async function verify(redraw) {
+  async function verify() {
     if (verified || !/:backup\/(vm|ct)\//.test(left?.name)) return;
     verified = true;
     const planQuery = new URLSearchParams({ class: 'backup-delete', node: request.plan.target.node, volume: left.name });
@@ -77,6 +82,7 @@ export async function show(place, [nonce], context) {
           element('p', { class: 'lead' }, leadOf(op, waiting, request))),
         waiting && (waiting.indeterminate || waiting.corrupt) && unknown(waiting, nonce),
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
+        repeat(answer.status),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
           answer.events_omitted > 0 && element('p', { class: 'under' }, `${answer.events_omitted} older events are left out.`),
           story([...request ? storyOfRequest(request, Boolean(whyText(op))) : [], ...storyOf(events, isKept(op))]))),

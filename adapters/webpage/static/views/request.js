@@ -2,6 +2,7 @@
 // last signature the page follows the operation.
 
 import { insisting } from '../api.js';
+import { repeatNote } from '../repeat.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import {
@@ -31,7 +32,7 @@ export async function show(place, [nonce], context) {
   if (shutdown?.order.refused) order.refused ||= shutdown.order.refused;
   const state = { busy: '', said: '', signature: undefined };
   const me = session.person ?? session.name;
-  const keep = keeper(context, draw, look), again = requester(context, draw);
+  const keep = keeper(context, draw, look), again = requester(context, draw), repeat = repeatNote(context, draw, look);
   const answers = decliner(draw, decline);
   let request, policy, next = [], before, guest, plan, stay;
 
@@ -94,6 +95,7 @@ export async function show(place, [nonce], context) {
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t approve this'),
             element('p', {}, `${order.refused} Tell the people who run the service.`))),
+        repeat(request.status),
         body,
         !deciding && inBin,
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),

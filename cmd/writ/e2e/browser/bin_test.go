@@ -234,15 +234,15 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	alice.goes("#/bin")
 	alice.sees("Space that it holds", "local-lvm", "8 GiB")
 	alice.seesNoDayIfUnknownOrHeld()
-	alice.clicks("Destroy now")
+	alice.destroysNow("the pool is full")
 	alice.sees("no role may destroy it at once", "operator-now:")
 	alice.looks("refused")
 
 	s.enforce(policy + get[string](alice, `document.querySelector('pre').textContent`) + "\n")
-	alice.clicks("Destroy now")
+	alice.destroysNow("the pool is full")
 	alice.sees("Destroy old-shop?")
 	bob.open("/" + get[string](alice, `location.hash`))
-	bob.sees("At once, no recycle bin", "old-shop is in the recycle bin")
+	bob.sees("At once, no recycle bin", "the pool is full", "old-shop is in the recycle bin")
 	if !get[bool](bob, `document.querySelector('.band') !== null && document.querySelector('button.first.harm') !== null`) {
 		t.Error("the request looks like one that waits")
 	}
@@ -256,6 +256,15 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	if s.hasGuest(105) || !s.hasGuest(106) {
 		t.Error("another guest was destroyed")
 	}
+}
+
+// destroysNow asks to destroy the first guest in the recycle bin. Without a reason, the question stays open.
+func (p *person) destroysNow(reason string) {
+	p.t.Helper()
+	p.clicks("Destroy now")
+	p.clicks("Make the request")
+	p.fills("Reason", reason)
+	p.clicks("Make the request")
 }
 
 // seesNoDayIfUnknownOrHeld shows the recycle bin as if both guests were being destroyed, one with an unknown outcome.
@@ -320,6 +329,7 @@ func TestRequestingAStrandedGuestAgain(t *testing.T) {
 		alice.sees("its configuration has changed", "Request again")
 		alice.looks(fmt.Sprint("stranded-", c.vmid))
 		alice.clicks("Request again")
+		alice.clicks("Make the request")
 		alice.sees("Destroy "+name+"?", "Requested again: OPS-130", "An earlier request", c.then)
 		alice.seesNo("Request again")
 	}

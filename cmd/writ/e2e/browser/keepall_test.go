@@ -39,3 +39,34 @@ func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestNotesMoveNoButtonInTheRecycleBin(t *testing.T) {
+	s := startSiteWith(t, func(s *site) []string {
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim))
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
+	}, emptyPolicy, "alice", "bob")
+	alice, bob := s.signsIn("alice"), s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + withUndo)
+	s.addVM(104, "ci-104")
+	s.addVM(105, "ci-105")
+	alice.asksWhy(104, "cleanup")
+
+	bob.isOnAPhone()
+	bob.goes("#/bin")
+	bob.sees("Keep it")
+	const place = `document.querySelector('[aria-label="Keep it: ci-104"]').getBoundingClientRect().top + scrollY`
+	before := get[float64](bob, place)
+	staysWith := func(note string) {
+		t.Helper()
+		bob.sees(note)
+		if now := get[float64](bob, place); now != before {
+			t.Errorf("%q has moved the button from %v to %v", note, before, now)
+		}
+	}
+
+	alice.asksWhy(105, "cleanup")
+	staysWith("alice removed 2 guests")
+
+	get[bool](bob, `document.querySelector('[aria-label="Keep it: ci-105"]').click(), true`)
+	staysWith("ci-105 was kept")
+}

@@ -1,0 +1,52 @@
+// An order that has failed without effect can run again, until people decline it.
+
+import { insisting, textOf } from './api.js';
+import { decliner } from './decline.js';
+import { element, icon } from './element.js';
+import { fullStop, plain } from './words.js';
+
+/** @typedef {{nonce: string, outcome?: string, remedy?: string}} Status */
+
+/**
+ * repeatNote returns a function that warns of such an order, and offers to decline it. The service decides who may.
+ * @param {{session: {scopes: string[]}, signal: AbortSignal}} context
+ * @param {() => void} draw shows the view
+ * @param {() => Promise<unknown>} look reads the view again
+ * @returns {(status: Status | undefined) => Element | false}
+ */
+export function repeatNote({ session, signal }, draw, look) {
+  const answers = decliner(draw, decline);
+  const mayTry = ['void', 'submit', 'request'].some(scope => session.scopes.includes(scope));
+  let nonce = '', said = '', busy = false;
+
+  /** @param {string} text */
+  function say(text) {
+    said = text;
+    if (!signal.aborted) draw();
+  }
+
+  /** @param {string} reason */
+  async function decline(reason) {
+    busy = true;
+    say('Declining…');
+
+    const post = insisting(say);
+    const failure = await post(`/v1/requests/${nonce}/withdraw`, { reason }).then(() => '', textOf);
+    busy = false;
+    say(failure && `It may still run. ${failure}`);
+
+    await look().catch(() => {}); // the view follows the record, and tries again
+  }
+
+  return status => {
+    const result = element('p', { role: 'status', key: 'declined', hidden: !said }, said);
+    if (status?.outcome !== 'failed' || !status.remedy) return said !== '' && result;
+
+    nonce = status.nonce;
+    return element('section', { class: 'note look', key: 'repeat' }, icon('alert'), element('div', { class: 'act' },
+      element('h2', {}, 'It can be repeated'),
+      element('p', {}, fullStop(plain(status.remedy))),
+      mayTry && answers(undefined, { busy }),
+      result));
+  };
+}
