@@ -77,7 +77,7 @@ export async function show(place, [nonce], context) {
   }
 
   function draw() {
-    const { headline, lead, body } = isSubmitted(request) ? carriedOut() : asked();
+    const { headline, lead, body } = isSubmitted(request) && request.status?.outcome !== 'declined' ? carriedOut() : asked();
     context.title(headline);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
@@ -141,7 +141,7 @@ export async function show(place, [nonce], context) {
         !isOpen(request) && outcome !== 'expired' &&
           [by ? `${by} ${outcome} it ` : 'It ended ',
             time(request.status?.ended_at ?? request.ended_at),
-            by ? `${quotedReason(request.why, ': ')}. ` : `: ${fullStop(request.why)} `],
+            by ? `${quotedReason(request.why || request.status.why, ': ')}. ` : `: ${fullStop(request.why)} `],
         approved() && [
           `${haveApproved()} `,
           stay ? fateText(request.status) : waitsFor(request),

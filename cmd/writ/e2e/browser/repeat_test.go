@@ -29,7 +29,8 @@ func TestPageDeclinesAnOrderThatCanRunAgain(t *testing.T) {
 		bob.looks(view)
 		bob.clicks("Decline")
 		bob.clicks("Decline for good")
-		bob.until("sees the warning go", `() => !read().includes(flat('It can be repeated'))`)
+		bob.sees("bob declined it")
+		bob.seesNo("It can be repeated")
 
 		if a := s.Service.Engine.Wait(t.Context(), op.Nonce(nonce)); a.State != op.StateVoided {
 			t.Errorf("in the view %s: the op is %s", view, a.State)
