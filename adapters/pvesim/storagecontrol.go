@@ -120,7 +120,7 @@ func (s *Sim) VerifyBackup(node, volid, result string) error {
 	if v == nil || st.Type != "pbs" || !validResult {
 		return fmt.Errorf("verify %s: result %q is not ok or failed, or no backup server has this backup", volid, result)
 	}
-	v.Verification = result
+	v.Verify(result)
 	return nil
 }
 

@@ -91,6 +91,14 @@ func (r *restore) dropSettings(t *cluster.Task, values map[string]string) {
 	if t.User == cluster.RootUser {
 		return
 	}
+
+	for key, value := range values {
+		if strings.TrimRight(key, "0123456789") == "net" && cluster.Option(value, "bridge") == "" {
+			t.Print("Exiting subroutine via next at /usr/share/perl5/PVE/LXC.pm")
+			delete(values, key)
+		}
+	}
+
 	raw := slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(key string) bool {
 		return !strings.HasPrefix(key, "lxc.") || key == "lxc.environment.runtime"
 	})

@@ -229,7 +229,7 @@ func (r *restore) configVM(t *cluster.Task) string {
 	if s := values["smbios1"]; s != "" && r.unique {
 		values["smbios1"] = strings.Replace(s, "uuid="+uuidIn(values), "uuid="+r.s.cluster.Random.UUID(), 1)
 	}
-	r.unused(t.Node, values)
+	r.unused(t, values)
 	if failure := r.finish(t, values); failure != "" {
 		return failure
 	}
@@ -238,8 +238,18 @@ func (r *restore) configVM(t *cluster.Task) string {
 	return ""
 }
 
-// unused adds the guest's remaining disks to the config.
-func (r *restore) unused(n *cluster.Node, values map[string]string) {
+// unused adds the guest's remaining disks to the config. It adds none while any storage for images is offline.
+func (r *restore) unused(t *cluster.Task, values map[string]string) {
+	n := t.Node
+	for _, id := range slices.Sorted(maps.Keys(r.s.storages.Stores)) {
+		st := r.s.storages.Stores[id]
+		scanned := st.Allows("images") && !st.Disabled && !st.Excludes(n)
+		if failure := st.Unreachable(n); scanned && failure != "" {
+			t.Print(failure)
+			return
+		}
+	}
+
 	known, next := r.s.guests.DisksIn(n, r.vmid, values), 0
 	for _, id := range slices.Sorted(maps.Keys(r.s.storages.Stores)) {
 		if r.s.storages.Usable(id, n) != "" {

@@ -132,7 +132,7 @@ func editVolume(c *call) {
 			continue // the host writes a separate file and ignores a missing archive
 		case attr == "notes":
 			c.ReportAdmission()
-			v.Notes = c.Params[attr]
+			st.setNotes(v, c.Params[attr])
 		case c.On(attr) && !v.Protected && c.tooManyProtected(st, v) != "":
 			c.Fail(c.tooManyProtected(st, v))
 			return
@@ -260,6 +260,8 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	st, v := s.Volume(t.Node, volid)
 	lv := st.group() + "/" + name
 	switch {
+	case st.BackupServer.NoPrune:
+		return "proxmox-backup-client failed: Error: permission check failed - missing Datastore.Modify|Datastore.Prune"
 	case v == nil && st.subvolumeOf(volid) != "":
 		return "command 'btrfs subvolume delete -- " + st.subvolumeOf(volid) + "' failed: " +
 			"ERROR: Could not statfs: No such file or directory"

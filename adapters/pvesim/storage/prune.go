@@ -101,6 +101,8 @@ func previewPruning(c *call) {
 		text = "storage '" + id + "' does not support backups"
 	case st != nil && !c.Has("prune-backups"):
 		text = "no prune-backups options configured for storage '" + id + "'"
+	case text == "" && st.BackupServer.NoPrune:
+		text = "error pruning backups - check log"
 	}
 	if text != "" {
 		c.Fail(text)

@@ -44,6 +44,8 @@ type Definition struct {
 	Options map[string]string `json:"options,omitempty"`
 	// On identifies the backend if the definition doesn't. Storages with the same On show the same volumes.
 	On string `json:"on,omitempty"`
+	// BackupServer is for storages of the type pbs.
+	BackupServer BackupServer `json:"backup_server,omitzero"`
 }
 
 // VolumeInfo describes one volume.
@@ -164,6 +166,8 @@ func (s *Storages) Usable(name string, n *cluster.Node) string {
 // Unreachable returns why the backend of an enabled storage can't be reached, or "".
 func (st *Storage) Unreachable(n *cluster.Node) string {
 	switch {
+	case st.BackupServer.Silent:
+		return st.ID + ": error fetching datastores - 500 Can't connect to " + st.Server + ":8007"
 	case !st.Offline && !st.onLostShare():
 		return st.s.missingDevice(n, &st.Definition)
 	case st.Type == "dir" || st.Type == "btrfs":

@@ -61,15 +61,17 @@ func (s *Storages) storageMethods() []cluster.Method {
 				Protected: true, Perm: func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") },
 				Handle: s.with(removeStorage),
 			}),
-		cluster.Get("/nodes/{node}/storage", cluster.Method{Protected: true, Handle: s.with(nodeStorages), Params: map[string]cluster.Param{
-			"content": cluster.StringListParam, "enabled": cluster.BooleanParam,
-			"format": cluster.BooleanParam, "storage": cluster.StringParam,
-			"target": cluster.StringParam,
-		}}),
-		cluster.Get(one+"/status", cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageStatus)}),
+		cluster.Get("/nodes/{node}/storage", cluster.Method{
+			Protected: true, Handle: s.with(nodeStorages), Takes: s.activatingAll, Params: map[string]cluster.Param{
+				"content": cluster.StringListParam, "enabled": cluster.BooleanParam,
+				"format": cluster.BooleanParam, "storage": cluster.StringParam,
+				"target": cluster.StringParam,
+			},
+		}),
+		cluster.Get(one+"/status", cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageStatus), Takes: s.activatingAll}),
 		cluster.Get(one+"/content",
 			cluster.Method{
-				Protected: true, Perm: seen, Handle: s.with(storageContent), Takes: s.openingImages, Params: map[string]cluster.Param{
+				Protected: true, Perm: seen, Handle: s.with(storageContent), Takes: s.listingContent, Params: map[string]cluster.Param{
 					"content": {Kind: "string", Check: checkContent}, "vmid": vmid,
 				},
 			}),
@@ -90,9 +92,11 @@ func (s *Storages) storageMethods() []cluster.Method {
 				"delay": {Kind: "integer", Min: new(1), Max: new(30)},
 			}}),
 		cluster.Get(one+"/prunebackups",
-			cluster.Method{Protected: true, Perm: seen, Handle: s.with(previewPruning), Params: map[string]cluster.Param{
-				"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
-			}}),
+			cluster.Method{
+				Protected: true, Perm: seen, Handle: s.with(previewPruning), Takes: s.listingBackups, Params: map[string]cluster.Param{
+					"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
+				},
+			}),
 		cluster.Del(one+"/prunebackups", cluster.Method{Protected: true, Handle: s.with(pruneBackups), Params: map[string]cluster.Param{
 			"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
 		}}),
