@@ -154,7 +154,8 @@ func planDigest(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen 
 		return "", fmt.Errorf("read what %s of %s would take away: %w", in.Class, in.Target, err)
 	}
 	unrounded := withSizesBeforeRounding(p, a.SignedSizes)
-	for _, earlier := range []op.Plan{unrounded, withListedFirmwareSizes(unrounded, seen)} {
+	sameBackup := p.WithSignedSize(a.SignedSizes[in.Target.Volume])
+	for _, earlier := range []op.Plan{unrounded, withListedFirmwareSizes(unrounded, seen), sameBackup} {
 		if before, err := earlier.Digest(); err == nil && before.String() == a.SignedPlan {
 			return a.SignedPlan, nil
 		}

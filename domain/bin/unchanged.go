@@ -67,6 +67,17 @@ func SizesOf(disks []Disk) map[string]int64 {
 	return sizes
 }
 
+// SignedSizes returns host.Attempt.SignedSizes for a document whose guest has these disks on record.
+func SignedSizes(doc signedop.Document, disks []Disk) map[string]int64 {
+	if x := doc.Expect.Volume; x != nil && op.OnBackupServer(doc.Target.Volume) {
+		return map[string]int64{doc.Target.Volume: x.Size}
+	}
+	if len(disks) == 0 {
+		return nil
+	}
+	return SizesOf(disks)
+}
+
 // Changed returns how a guest differs from the one whose wait began; empty if it doesn't. For a volume, seen is its owner.
 // Disks are only compared if the storages were asked. CompareDisks finds the changes that need an earlier list of them.
 func (g Guest) Changed(seen op.Observed) string {

@@ -22,7 +22,8 @@ type Attempt struct {
 	ExpiresAt time.Time
 	// Planned: a plan is expected, so Observe also returns what the op would remove (op.Observed.Plan).
 	Planned bool
-	// SignedPlan is the digest of that plan. Observe returns it if only a migration has corrected the sizes of disks.
+	// SignedPlan is the digest of that plan. Observe returns it if only a migration has corrected the sizes of disks, or
+	// if a backup server lists the same backup with another size.
 	SignedPlan string
 	// SignedSizes are the sizes of the volumes in that plan, if they are on record. They only count if they yield its digest.
 	SignedSizes map[string]int64

@@ -92,7 +92,9 @@ func (c *comparison) volume(what, id string, x signedop.VolumeExpect, seen *op.V
 		c.why = append(c.why, op.Obstaclef(what, "the host has no %s", id))
 		return
 	}
-	c.differs(what+".size", x.Size, seen.Size)
+	if !op.SizesMatch(id, x.Size, seen.Size) {
+		c.differs(what+".size", x.Size, seen.Size)
+	}
 	// Always compared: ids are reused, and many volumes have the same size.
 	var ctime int64
 	if x.CTime != nil {

@@ -115,7 +115,8 @@ func (d *Desk) observeFor(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	seen, err := x.Observe(ctx, host.Attempt{
-		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan, SignedSizes: bin.SizesOf(bin.DisksOf(doc, plan)),
+		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan,
+		SignedSizes:  bin.SignedSizes(doc, bin.DisksOf(doc, plan)),
 		SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),
 	})
 	if err != nil {

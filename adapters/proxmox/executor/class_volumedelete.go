@@ -165,7 +165,7 @@ func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 // image before it removes it (pve-storage LVMPlugin.pm#free_image), so the image has another size after a failure.
 func sameAs(now, before *op.VolumeSeen) bool {
 	timeSuffices := inventory.SizeVaries(now.ID) && now.CTime != 0
-	sameSize := now.Size == before.Size || timeSuffices
+	sameSize := op.SizesMatch(now.ID, now.Size, before.Size) || timeSuffices
 	return now.ID == before.ID && sameSize && now.CTime == before.CTime
 }
 
@@ -207,6 +207,8 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	still := fmt.Sprintf("storage %s lists it, with the same size and time", storage)
 	if now.CTime == 0 {
 		still = fmt.Sprintf("storage %s lists it, with the same size", storage)
+	} else if now.Size != p.Before.Volume.Size {
+		still = fmt.Sprintf("storage %s lists it, with the same time", storage)
 	}
 	if orphan.Exists() {
 		f := newFinding(op.EffectUnknown, nil, still, orphan.String())

@@ -73,7 +73,7 @@ func (cl *Cluster) VolumesOf(ctx context.Context, node, storage string, vmid int
 // Unfinished reports whether a backup on a backup server is still being written, or was left incomplete. Only its size shows
 // that (pve-storage PBSPlugin.pm#list_volumes).
 func Unfinished(volid string, size int64) bool {
-	return size == 1 && (strings.Contains(volid, ":backup/vm/") || strings.Contains(volid, ":backup/ct/"))
+	return size == 1 && op.OnBackupServer(volid)
 }
 
 // Backups lists the finished backups of all guests.

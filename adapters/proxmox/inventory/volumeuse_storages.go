@@ -210,7 +210,7 @@ func (st *Storages) isSame(ctx context.Context, at nodeStorage, name string, oth
 		return false, err
 	case mine == nil || theirs == nil:
 		return false, nil
-	case mine.Size != nil && theirs.Size != nil && *mine.Size != *theirs.Size:
+	case mine.Size != nil && theirs.Size != nil && !op.SizesMatch(mine.VolID, int64(*mine.Size), int64(*theirs.Size)):
 		return false, nil
 	case mine.CTime != nil && theirs.CTime != nil:
 		apart := time.Duration(max(*mine.CTime, *theirs.CTime)-min(*mine.CTime, *theirs.CTime)) * time.Second

@@ -164,6 +164,13 @@ func sameForm(sent, form string) bool {
 	return err == nil && values.Encode() == form
 }
 
+// finishedOnServer reports whether a volume is a finished backup on a backup server. Notes and verifications change the size of
+// such a backup, so only its id and time identify it.
+func finishedOnServer(volid string, size int64) bool {
+	_, name, _ := strings.Cut(volid, ":")
+	return size > 1 && (strings.HasPrefix(name, "backup/vm/") || strings.HasPrefix(name, "backup/ct/"))
+}
+
 // unmetSubject compares the snapshot, archive, volume, pool or disk that the op acts on with what the signers expected.
 func unmetSubject(x signedop.Expect, t op.Target, seen op.Observed) []Difference {
 	var all []Difference
@@ -181,7 +188,9 @@ func unmetSubject(x signedop.Expect, t op.Target, seen op.Observed) []Difference
 			differ(field, "there", "not there")
 			return
 		}
-		differ(field+" size", number(want.Size), number(got.Size))
+		if !finishedOnServer(got.ID, want.Size) || !finishedOnServer(got.ID, got.Size) {
+			differ(field+" size", number(want.Size), number(got.Size))
+		}
 		var ctime int64
 		if want.CTime != nil {
 			ctime = *want.CTime

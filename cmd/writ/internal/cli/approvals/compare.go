@@ -74,6 +74,9 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 		return errHostUnread(err)
 	}
 	fmt.Fprint(w, "\nThe host, read from here and not by the service:\n")
+	if x := v.order.Expect.Volume; x != nil {
+		plan = plan.WithSignedSize(x.Size)
+	}
 	digest, err := plan.Digest()
 	switch {
 	case err != nil:
