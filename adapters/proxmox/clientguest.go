@@ -82,7 +82,7 @@ func (h *Host) ArchiveStorages(ctx context.Context, node, archive string) (all, 
 	if err := in.Check(); err != nil {
 		return nil, nil, err
 	}
-	a, err := h.ReadArchive(ctx, node, archive)
+	a, err := h.ReadArchiveAs(ctx, node, archive, inventory.ForRestore)
 	if err != nil {
 		return nil, nil, err
 	}

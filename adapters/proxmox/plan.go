@@ -130,6 +130,8 @@ func (h *Host) readGuestAhead(ctx context.Context, t op.Target, awaitLists func(
 		readers.Go(func() { _, _ = h.NodeTime(ctx, seen.Node) })
 		readers.Go(func() { _, _, _ = h.StartedOn(ctx, seen.Node, seen.VMID, time.Time{}) })
 	} else if storages, err := h.Storages(ctx); err == nil {
+		// A look keeps no errors, so the plan would wait a second time for a backup server that is off.
+		storages = slices.DeleteFunc(storages, inventory.Storage.IsBackupServer)
 		go func() { _, _, _ = h.BackupsOf(ctx, seen.Node, seen.VMID, storages) }() // the survey needn't wait for them
 	}
 	readers.Wait()

@@ -76,12 +76,14 @@ func (x *planner) describeBackups(ctx context.Context) {
 	rest := slices.DeleteFunc(x.found, func(b *backup) bool { return b == subject })
 	slices.SortFunc(rest, func(a, b *backup) int { return cmp.Or(cmp.Compare(b.Time, a.Time), strings.Compare(a.Name, b.Name)) })
 	known := false
+	givenUp := false // a restore or deletion doesn't keep asking a busy backup server about other backups
 	for i, b := range rest {
-		if i%archivesInARow == 0 && !known && i < archivesRead {
+		if i%archivesInARow == 0 && !known && !givenUp && i < archivesRead {
 			x.readArchives(ctx, rest[i:min(len(rest), i+archivesInARow)])
 		}
 		if b.read {
 			known = x.describeBackup(b, guest) || known
+			givenUp = givenUp || (subject != nil && op.OnBackupServer(b.Name) && api.Unavailable(b.err))
 		} else {
 			addNote(&b.PlanItem, op.NoteOwnerUnchecked+", as newer ones were")
 		}
@@ -150,7 +152,7 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			b.read = true
-			b.archive, b.err = x.host.ReadArchive(ctx, b.node, b.Name)
+			b.archive, b.err = x.host.ReadArchiveAs(ctx, b.node, b.Name, x.needOf(b))
 			switch refused := api.AsStatus(b.err); {
 			case refused != nil && refused.Status == http.StatusForbidden:
 				b.err = fmt.Errorf("%s for %s", refused.Text(), x.host.Lister())
@@ -162,6 +164,17 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 		})
 	}
 	wg.Wait()
+}
+
+// needOf returns the need for a backup's configuration.
+func (x *planner) needOf(b *backup) inventory.Need {
+	switch x.in.Params.Archive {
+	case "":
+		return inventory.Optional
+	case b.Name:
+		return inventory.ForRestore
+	}
+	return inventory.BesideRestore
 }
 
 // describeBackup notes whose backup it is and what it lacks. It reports whether it is the guest's.

@@ -190,7 +190,7 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		x.unread(what, err)
 		return
 	}
-	found, unseen, err := x.host.BackupsOf(ctx, x.seen.Node, vmid, rows)
+	found, unseen, err := x.host.BackupsForPlan(ctx, x.seen.Node, vmid, rows, x.in.Params.Archive)
 	if err != nil {
 		x.unread(what, err)
 		return

@@ -73,5 +73,14 @@ func (q question) ask(ctx context.Context, read func() (Reply, error)) (Reply, e
 
 // HasRead reports whether the context's look has the API token's answer for a path.
 func HasRead(ctx context.Context, at Endpoint, path string) bool {
-	return question{"", at.URL.Host, path}.answer(ctx).reply.Load() != nil
+	return HasReadAs(ctx, nil, at, path)
+}
+
+// HasReadAs is HasRead for a user's answer. Nil stands for the API token.
+func HasReadAs(ctx context.Context, user UserReader, at Endpoint, path string) bool {
+	q := question{"", at.URL.Host, path}
+	if user != nil {
+		q.user = user.Name()
+	}
+	return q.answer(ctx).reply.Load() != nil
 }

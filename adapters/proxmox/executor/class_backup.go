@@ -159,7 +159,7 @@ func unlockAfterBackup(p *Probe, node string) string {
 // backupsSince returns the guest's backups that began after the announcement. Blind is why there may be more.
 func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, err error) {
 	storage := p.Attempt.query().Get("storage")
-	rows, err := p.Host.Backups(ctx, p.Attempt.Node, storage)
+	rows, err := p.Host.BackupsLike(ctx, p.Attempt.Node, storage, p.Guest.VMID)
 	switch e := api.AsStatus(err); {
 	case inventory.IsNoStorage(err, storage):
 		return nil, fmt.Sprintf("(storage %s has been taken out of the configuration)", storage), nil

@@ -44,6 +44,11 @@ func restoreDriver() *Driver {
 			if err := sameConfig(ctx, h, t); err != nil {
 				return err
 			}
+			if op.OnBackupServer(t.Seen.Archive.ID) {
+				// A slow server would outlast the last look, and its list adds nothing to the survey's. The id includes the time,
+				// so it names no other backup. If the backup is gone by now, the host fails before it touches the guest.
+				return nil
+			}
 			now, _, err := h.ReadVolume(ctx, t.Node, t.Seen.Archive.ID)
 			if err == nil && now == nil {
 				err = fmt.Errorf("the archive %s does not exist any more", t.Seen.Archive.ID)
@@ -85,7 +90,7 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return seen, err
 	}
 	storage, _, _ := strings.Cut(a.Intent.Params.Archive, ":")
-	seen.Archive, _, err = h.ReadVolume(ctx, seen.Node, a.Intent.Params.Archive)
+	seen.Archive, _, err = h.ReadVolumeAs(ctx, seen.Node, a.Intent.Params.Archive, inventory.ForRestore)
 	if err != nil && !inventory.IsNoStorage(err, storage) {
 		return op.Observed{}, fmt.Errorf("read the archive: %w", err)
 	}
@@ -117,7 +122,7 @@ func rootOnlySettings(ctx context.Context, h *inventory.Cluster, a host.Attempt,
 	defer cancel()
 	launches := a.Nonce != ""
 	for {
-		archive, err := h.ReadArchive(ctx, seen.Node, seen.Archive.ID)
+		archive, err := h.ReadArchiveAs(ctx, seen.Node, seen.Archive.ID, inventory.ForRestore)
 		if !launches || !api.Unavailable(err) {
 			return archive.RootOnly(a.Intent.Params, seen)
 		}

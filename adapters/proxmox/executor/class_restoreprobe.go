@@ -274,7 +274,7 @@ func partlyRestored(s *guestResult, residue []string, reasons ...string) host.Fi
 func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string, snapshotsLost bool) (residue, reasons []string) {
 	storages := []string{p.Attempt.query().Get("storage")}
 	if storages[0] == "" {
-		archive, err := p.Host.ReadArchive(ctx, node, p.Attempt.archive())
+		archive, err := p.Host.ReadArchiveAs(ctx, node, p.Attempt.archive(), inventory.ForRestore)
 		if err != nil {
 			reasons = append(reasons, fmt.Sprintf("the restore's target storages could not be read: %v", err))
 		}

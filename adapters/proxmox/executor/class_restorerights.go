@@ -18,7 +18,7 @@ func archivedRights(ctx context.Context, h *inventory.Cluster, t Attempt) (right
 	if t.orderedStorage() != "" {
 		return nil, nil
 	}
-	archive, err := h.ReadArchive(ctx, t.Node, t.archive())
+	archive, err := h.ReadArchiveAs(ctx, t.Node, t.archive(), inventory.ForRestore)
 	if err != nil {
 		return nil, fmt.Errorf("%w; order the restore with a storage", err)
 	}

@@ -251,7 +251,8 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	gone := fmt.Sprintf("storage %s does not list it any more", storage)
 	removed := p.taskSucceeded() || slices.Contains(p.Log, "Removed volume '"+before.ID+"'")
 	_, name, _ := strings.Cut(before.ID, ":")
-	if !removed && len(rows) == 0 && strings.Contains(name, "/") {
+	isFile := strings.Contains(name, "/") && !op.OnBackupServer(before.ID) // a server's list fails if its datastore is missing
+	if !removed && len(rows) == 0 && isFile {
 		// The rows only cover this guest, which may have had no other volume.
 		all, err := p.Host.ListVolumes(ctx, p.Attempt.Node, storage)
 		switch {

@@ -33,11 +33,11 @@ func (a Archive) Storages() []string {
 	return slices.Compact(slices.Sorted(maps.Values(a.DefaultStorages)))
 }
 
-// ReadArchivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
-func (cl *Cluster) ReadArchivedConfig(ctx context.Context, node, volid string) (string, error) {
+// archivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
+func (cl *Cluster) archivedConfig(ctx context.Context, node, volid string, need Need) (string, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/vzdump/extractconfig?volume=" + url.QueryEscape(volid)
 	var text string
-	if err := cl.readStorage(ctx, node, path, &text); err != nil {
+	if err := cl.readBackup(ctx, node, volid, path, need, &text); err != nil {
 		return "", fmt.Errorf("read the configuration in the backup: %w", err)
 	}
 	return text, nil
@@ -45,7 +45,12 @@ func (cl *Cluster) ReadArchivedConfig(ctx context.Context, node, volid string) (
 
 // ReadArchive returns the guest in a backup, and which of its disks were saved.
 func (cl *Cluster) ReadArchive(ctx context.Context, node, volid string) (Archive, error) {
-	text, err := cl.ReadArchivedConfig(ctx, node, volid)
+	return cl.ReadArchiveAs(ctx, node, volid, Required)
+}
+
+// ReadArchiveAs is ReadArchive with another need than Required.
+func (cl *Cluster) ReadArchiveAs(ctx context.Context, node, volid string, need Need) (Archive, error) {
+	text, err := cl.archivedConfig(ctx, node, volid, need)
 	if err != nil {
 		return Archive{}, err
 	}

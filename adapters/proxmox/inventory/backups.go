@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/retention"
 )
 
@@ -33,53 +34,104 @@ type Unsearched struct {
 func (cl *Cluster) BackupsOf(
 	ctx context.Context, node string, vmid int, storages []Storage,
 ) (found []ListedBackup, unseen []Unsearched, err error) {
+	return cl.searchBackups(ctx, backupSearch{node: node, vmid: vmid}, storages)
+}
+
+// BackupsForPlan is BackupsOf for a plan, which can do without them. Restored is the backup that its op restores, if any.
+func (cl *Cluster) BackupsForPlan(
+	ctx context.Context, node string, vmid int, storages []Storage, restored string,
+) (found []ListedBackup, unseen []Unsearched, err error) {
+	return cl.searchBackups(ctx, backupSearch{node: node, vmid: vmid, need: Optional, restored: restored}, storages)
+}
+
+// A backupSearch looks for the backups of a VMID.
+type backupSearch struct {
+	node     string // preferred
+	vmid     int
+	need     Need
+	restored string // see BackupsForPlan
+	inBatch  bool   // the searches of one look share a backup server's whole list
+}
+
+// needOf returns the need for a storage's list.
+func (q backupSearch) needOf(s Storage) Need {
+	switch {
+	case q.restored == "":
+		return q.need
+	case strings.HasPrefix(q.restored, s.Name+":") && op.ParseVolumeID(q.restored).BackupOwner == q.vmid:
+		return ForRestore
+	}
+	return BesideRestore
+}
+
+func (cl *Cluster) searchBackups(ctx context.Context, q backupSearch, storages []Storage) ([]ListedBackup, []Unsearched, error) {
 	state, err := cl.State(ctx, cl.Front)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, s := range storages {
-		if !s.has("backup") {
-			continue
-		}
-		miss := func(why string) { unseen = append(unseen, Unsearched{"on storage " + s.Name, why}) }
-		switch sees, err := cl.SeesBackups(ctx, s.Name, vmid); {
-		case bool(s.Disabled):
-			miss("the storage is disabled")
-		case err != nil:
-			miss(err.Error())
+
+	found, unseen := make([][]ListedBackup, len(storages)), make([][]Unsearched, len(storages))
+	var servers sync.WaitGroup
+	for i, s := range storages {
+		search := func() { found[i], unseen[i] = cl.searchStorage(ctx, q, s, state) }
+		switch {
+		case !s.has("backup"):
+		case s.IsBackupServer(): // it must not use up the time for the other storages
+			servers.Go(search)
 		default:
-			nodes := s.nodesToAsk(node, state)
-			rows, why := make([][]ListedBackup, len(nodes)), make([]string, len(nodes))
-			var readers sync.WaitGroup
-			for i, at := range nodes {
-				readers.Go(func() { rows[i], why[i] = cl.backupsOn(ctx, s, at, state, vmid, sees) })
-			}
-			readers.Wait()
-			for i, at := range nodes {
-				if why[i] != "" {
-					unseen = append(unseen, Unsearched{fmt.Sprintf("on storage %s of node %s", s.Name, at), why[i]})
-				}
-				found = append(found, rows[i]...)
-			}
+			search()
 		}
 	}
-	return found, unseen, nil
+	servers.Wait()
+	return slices.Concat(found...), slices.Concat(unseen...), nil
+}
+
+func (cl *Cluster) searchStorage(ctx context.Context, q backupSearch, s Storage, state State) ([]ListedBackup, []Unsearched) {
+	where := "on storage " + s.Name
+	if s.Disabled {
+		return nil, []Unsearched{{where, "the storage is disabled"}}
+	}
+	sees, err := cl.SeesBackups(ctx, s.Name, q.vmid)
+	if err != nil {
+		return nil, []Unsearched{{where, err.Error()}}
+	}
+
+	nodes := s.nodesToAsk(q.node, state)
+	rows, why := make([][]ListedBackup, len(nodes)), make([]string, len(nodes))
+	var readers sync.WaitGroup
+	for i, at := range nodes {
+		readers.Go(func() { rows[i], why[i] = cl.backupsOn(ctx, q, s, at, state, sees) })
+	}
+	readers.Wait()
+
+	var unseen []Unsearched
+	for i, at := range nodes {
+		if why[i] != "" {
+			unseen = append(unseen, Unsearched{where + " of node " + at, why[i]})
+		}
+	}
+	return slices.Concat(rows...), unseen
 }
 
 func (cl *Cluster) backupsOn(
-	ctx context.Context, s Storage, node string, state State, vmid int, sees bool,
+	ctx context.Context, q backupSearch, s Storage, node string, state State, sees bool,
 ) (found []ListedBackup, why string) {
 	if !state.Online[node] {
 		return nil, "the node is not online"
 	}
+
 	var rows []Volume
 	var err error
 	nameOnly := ""
-	if sees {
-		rows, err = cl.Backups(ctx, node, s.Name)
-	} else {
-		nameOnly = cl.GrantAdvice(rightsToSeeBackups(s.Name, vmid))
-		if rows, err = cl.backupNames(ctx, node, s.Name, vmid); err != nil {
+	switch need := q.needOf(s); {
+	case sees && q.inBatch:
+		rows, err = cl.finishedBackups(ctx, node, s, 0, need)
+	case sees:
+		rows, err = cl.finishedBackups(ctx, node, s, q.vmid, need)
+	default:
+		nameOnly = cl.GrantAdvice(rightsToSeeBackups(s.Name, q.vmid))
+		rows, err = cl.backupNames(ctx, node, s.Name, q.vmid, need)
+		if err != nil {
 			err = fmt.Errorf("%w; to list them in another way: %s", err, nameOnly)
 		}
 	}
@@ -87,16 +139,24 @@ func (cl *Cluster) backupsOn(
 		return nil, err.Error()
 	}
 	for _, row := range rows {
-		if row.Content == "backup" && row.VMID != nil && int(*row.VMID) == vmid {
+		if row.Content == "backup" && row.VMID != nil && int(*row.VMID) == q.vmid {
 			found = append(found, ListedBackup{row, node, bool(s.Shared), nameOnly})
 		}
 	}
 	return found, ""
 }
 
+// A noPreviewError means that a backup server has refused the preview of a pruning. The host's own text reads as if writ had tried
+// to prune.
+type noPreviewError struct{}
+
+func (noPreviewError) Error() string {
+	return "the backup server hides their names from auditors if Proxmox VE may not delete backups, or during maintenance"
+}
+
 // backupNames lists the backups of a guest, or of all if the VMID is 0, without their sizes. It asks for the preview of a
 // pruning that keeps everything, for which Datastore.Audit is enough (pve-storage API2/Storage/PruneBackups.pm#dryrun).
-func (cl *Cluster) backupNames(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
+func (cl *Cluster) backupNames(ctx context.Context, node, storage string, vmid int, need Need) ([]Volume, error) {
 	query := url.Values{"prune-backups": {"keep-all=1"}}
 	if vmid != 0 {
 		query.Set("vmid", api.FormatVMID(vmid))
@@ -107,7 +167,11 @@ func (cl *Cluster) backupNames(ctx context.Context, node, storage string, vmid i
 		Mark string `json:"mark"`
 	}
 	path := "/nodes/" + url.PathEscape(node) + "/storage/" + url.PathEscape(storage) + "/prunebackups?" + query.Encode()
-	if err := cl.ReadNode(ctx, node, path, &marked); err != nil {
+	err := cl.token().readBackups(ctx, backupRead{node, storage, path, need}, &marked)
+	if e := api.AsStatus(err); e != nil && e.Text() == "error pruning backups - check log" {
+		return nil, noPreviewError{}
+	}
+	if err != nil {
 		return nil, err
 	}
 	rows := make([]Volume, len(marked))
@@ -139,7 +203,7 @@ func (cl *Cluster) BackupNotes(ctx context.Context, node, volid string) (string,
 	var backup struct {
 		Notes *string `json:"notes"`
 	}
-	if err := cl.readStorage(ctx, node, VolumePath(node, volid), &backup); err != nil {
+	if err := cl.readBackup(ctx, node, volid, VolumePath(node, volid), Required, &backup); err != nil {
 		return "", err
 	}
 	if backup.Notes == nil { // the host leaves out what it can't read (pve-storage API2/Storage/Content.pm#info)
@@ -162,7 +226,7 @@ func (cl *Cluster) Shelf(ctx context.Context, node, storage string, vmid int) (r
 	if defaults.Rule == "" || defaults.Rule == "keep-all=1" {
 		return shelf, nil
 	}
-	rows, err := cl.backupNames(ctx, node, storage, vmid)
+	rows, err := cl.shelfRows(ctx, node, storage, vmid)
 	for _, row := range rows {
 		b := retention.Backup{ID: row.VolID, Protected: bool(row.Protected)}
 		if row.CTime != nil {
@@ -171,4 +235,17 @@ func (cl *Cluster) Shelf(ctx context.Context, node, storage string, vmid int) (r
 		shelf.Backups = append(shelf.Backups, b)
 	}
 	return shelf, err
+}
+
+// shelfRows lists a guest's backups, including unfinished ones. On a backup server it avoids the preview, which needs the right to
+// prune.
+func (cl *Cluster) shelfRows(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
+	s, _ := cl.definitionOf(ctx, storage) // after an error here or below, the preview may still work
+	if s.IsBackupServer() {
+		sees, _ := cl.SeesBackups(ctx, storage, vmid)
+		if sees {
+			return cl.listInTurn(ctx, node, storage, backupsQuery(vmid), Optional)
+		}
+	}
+	return cl.backupNames(ctx, node, storage, vmid, Optional)
 }

@@ -40,6 +40,7 @@ type Cluster struct {
 	mu     sync.Mutex
 	direct map[string]bool        // guarded by mu: nodes that answer at their own endpoint
 	starts map[string]*nodeStarts // guarded by mu, by node
+	lanes  map[laneKey]*lane      // guarded by mu
 
 	oneSection map[int]string // guarded by mu: digests by VMID, see HasOneSection
 }

@@ -178,7 +178,7 @@ func (cl *Cluster) BackupTimes(ctx context.Context, storage string, vmids []int)
 	}
 	times := make(map[int][]time.Time)
 	for _, vmid := range vmids {
-		found, unseen, err := cl.BackupsOf(ctx, "", vmid, all)
+		found, unseen, err := cl.searchBackups(ctx, backupSearch{vmid: vmid, inBatch: len(vmids) > 1}, all)
 		if err != nil || len(unseen) > 0 {
 			return nil, false
 		}

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -46,8 +47,8 @@ func (s *Signer) Hidden() []op.PlanGap {
 }
 
 // claimedVolume falls back on the request's description of a volume that the signer can't list. If it can't, it returns cause.
-// For a backup, only the size comes from the request.
-func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, cause error) (*op.VolumeSeen, error) {
+// For a backup, only the size comes from the request, unless a backup server refuses the preview.
+func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, need Need, cause error) (*op.VolumeSeen, error) {
 	if cl.Signer == nil {
 		return nil, cause
 	}
@@ -69,7 +70,11 @@ func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, cause 
 		return v, nil
 	}
 	v.Content, v.VMID = "backup", op.ParseVolumeName(name).BackupOwner
-	rows, err := cl.backupNames(ctx, node, storage, v.VMID)
+	rows, err := cl.backupNames(ctx, node, storage, v.VMID, need)
+	if errors.Is(err, noPreviewError{}) {
+		cl.Signer.tolerates(cause, "whether "+volid+" is there")
+		return v, nil
+	}
 	i := slices.IndexFunc(rows, func(row Volume) bool { return row.VolID == volid && row.CTime != nil })
 	if i < 0 {
 		return nil, err

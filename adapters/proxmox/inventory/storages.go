@@ -36,6 +36,8 @@ type Storage struct {
 	Content   string   `json:"content"`
 	Disabled  api.Flag `json:"disable"`
 	Shared    api.Flag `json:"shared"` // also set for types that are always shared
+	// Fingerprint is that of a backup server's certificate.
+	Fingerprint string `json:"fingerprint"`
 	// MaxProtected limits the protected backups of each VMID; -1 means no limit.
 	MaxProtected *api.Number `json:"max-protected-backups"`
 }

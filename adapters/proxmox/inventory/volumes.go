@@ -62,10 +62,10 @@ func VolumePath(node, volid string) string {
 // opens each image, which takes about 100 ms: prefer VolumesOf and VolumesLike. The host
 // silently leaves out what the reader may not see.
 func (cl *Cluster) ListVolumes(ctx context.Context, node, storage string) ([]Volume, error) {
-	return cl.listVolumes(ctx, node, storage, "")
+	return cl.listInTurn(ctx, node, storage, "", Required)
 }
 
-// VolumesOf lists the volumes and backups of one guest.
+// VolumesOf lists the volumes and backups of one guest. It is not for backup servers, whose reads must wait for their turn.
 func (cl *Cluster) VolumesOf(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
 	return cl.listVolumes(ctx, node, storage, "?vmid="+api.FormatVMID(vmid))
 }
@@ -76,14 +76,43 @@ func Unfinished(volid string, size int64) bool {
 	return size == 1 && op.OnBackupServer(volid)
 }
 
-// Backups lists the finished backups of all guests.
-func (cl *Cluster) Backups(ctx context.Context, node, storage string) ([]Volume, error) {
-	rows, err := cl.listVolumes(ctx, node, storage, "?content=backup")
-	return slices.DeleteFunc(rows, func(v Volume) bool { return v.Size != nil && Unfinished(v.VolID, int64(*v.Size)) }), err
+// BackupsLike lists the finished backups of a guest. Except on a backup server, it includes those of other guests.
+func (cl *Cluster) BackupsLike(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
+	s, err := cl.definitionOf(ctx, storage)
+	if err != nil && !IsPrivilegeError(err) { // the list's own error says whether the storage is missing or hidden
+		return nil, err
+	}
+
+	s.Name = storage
+	return cl.finishedBackups(ctx, node, s, vmid, Required)
+}
+
+// finishedBackups is BackupsLike for a known storage. The VMID 0 stands for all guests.
+func (cl *Cluster) finishedBackups(ctx context.Context, node string, s Storage, vmid int, need Need) ([]Volume, error) {
+	if !s.IsBackupServer() {
+		return cl.listVolumes(ctx, node, s.Name, backupsQuery(0))
+	}
+
+	rows, err := cl.listInTurn(ctx, node, s.Name, backupsQuery(vmid), need)
+	return finished(rows), err
+}
+
+func finished(backups []Volume) []Volume {
+	return slices.DeleteFunc(backups, func(v Volume) bool { return v.Size != nil && Unfinished(v.VolID, int64(*v.Size)) })
 }
 
 // VolumesLike lists a volume, if it exists, among as few others as possible.
 func (cl *Cluster) VolumesLike(ctx context.Context, node, storage, name string) ([]Volume, error) {
+	return cl.volumesLike(ctx, node, storage, name, Required)
+}
+
+func (cl *Cluster) volumesLike(ctx context.Context, node, storage, name string, need Need) ([]Volume, error) {
+	if op.OnBackupServer(storage + ":" + name) {
+		return cl.listInTurn(ctx, node, storage, backupsQuery(op.ParseVolumeName(name).BackupOwner), need)
+	}
+	if strings.HasPrefix(name, "backup/") { // a mistyped name may still be about a backup server
+		return cl.listInTurn(ctx, node, storage, backupsQuery(0), Required)
+	}
 	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {
 		return cl.listVolumes(ctx, node, storage, "?content="+kind)
 	}
@@ -106,8 +135,13 @@ func (cl *Cluster) listVolumes(ctx context.Context, node, storage, query string)
 // the volume, or if the storage isn't defined (IsNoStorage), because the volume may still exist. The rows are
 // those of VolumesLike.
 func (cl *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.VolumeSeen, []Volume, error) {
+	return cl.ReadVolumeAs(ctx, node, volid, Required)
+}
+
+// ReadVolumeAs is ReadVolume with another need than Required.
+func (cl *Cluster) ReadVolumeAs(ctx context.Context, node, volid string, need Need) (*op.VolumeSeen, []Volume, error) {
 	storage, name, _ := strings.Cut(volid, ":")
-	rows, err := cl.VolumesLike(ctx, node, storage, name)
+	rows, err := cl.volumesLike(ctx, node, storage, name, need)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -136,7 +170,7 @@ func (cl *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volu
 		return v, rows, nil
 	}
 	if err := cl.WouldList(ctx, node, storage, name); err != nil {
-		v, err := cl.claimedVolume(ctx, node, volid, err)
+		v, err := cl.claimedVolume(ctx, node, volid, need, err)
 		return v, nil, err
 	}
 	return nil, rows, nil

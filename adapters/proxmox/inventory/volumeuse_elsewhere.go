@@ -22,7 +22,7 @@ func (st *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int
 	var found []string
 	asked := make(map[string]bool) // storages that all nodes share
 	for _, s := range at {
-		if asked[s.storage] {
+		if asked[s.storage] || st.byName(s.storage).IsBackupServer() {
 			continue
 		}
 		for _, owner := range owners {

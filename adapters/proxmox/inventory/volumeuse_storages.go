@@ -2,14 +2,10 @@ package inventory
 
 import (
 	"context"
-	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -107,26 +103,6 @@ func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacl
 		return op.Obstacle{}, err
 	}
 	return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
-}
-
-// IsStorageActive asks a node whether it can use a storage now.
-func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (bool, error) {
-	if look := host.LookOf(ctx); look != nil {
-		if _, active := look.Answers.Load(activeStorage{node, storage}); active {
-			return true, nil
-		}
-	}
-	path := fmt.Sprintf("/nodes/%s/storage/%s/status", url.PathEscape(node), url.PathEscape(storage))
-	var status struct {
-		Active *api.Flag `json:"active"`
-	}
-	if err := cl.ReadNode(ctx, node, path, &status); err != nil {
-		return false, err
-	}
-	if status.Active == nil {
-		return false, fmt.Errorf("GET %s: the answer doesn't say whether the storage is active", path)
-	}
-	return bool(*status.Active), nil
 }
 
 // size returns the size of a storage's file system or pool; 0 if it is unavailable or unknown. Nodes
@@ -243,6 +219,9 @@ func (st *Storages) movedBetween(ctx context.Context, a, b nodeStorage, vmid int
 // row returns a volume as its storage lists it; nil if there is none.
 func (st *Storages) row(ctx context.Context, at nodeStorage, name string) (*Volume, error) {
 	v := nodeVolume{at.node, at.storage + ":" + name}
+	if st.byName(at.storage).IsBackupServer() && !op.OnBackupServer(v.volid) {
+		return nil, nil
+	}
 	l, known := st.lists[v]
 	if !known {
 		l.rows, l.err = st.host.VolumesLike(ctx, at.node, at.storage, name)

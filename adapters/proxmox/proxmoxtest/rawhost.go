@@ -88,7 +88,7 @@ func (r *RawHost) On(request string, a Answer) *RawHost {
 // Alone answers the requests about the volumes of the only guest, which has no snapshots.
 func (r *RawHost) Alone(node string, g op.Guest, config Answer) *RawHost {
 	guest := fmt.Sprintf("/nodes/%s/%s/%d", node, g.Type, g.VMID)
-	var defined []string
+	var defined, active []string
 	for s, definition := range map[string]string{
 		"local": `"type":"dir","path":"/var/lib/vz"`, "lab": `"type":"dir","path":"/lab/store"`,
 		"local-lvm": `"type":"lvmthin","vgname":"pve","thinpool":"data"`, "local-zfs": `"type":"zfspool","pool":"rpool/data"`,
@@ -96,8 +96,9 @@ func (r *RawHost) Alone(node string, g op.Guest, config Answer) *RawHost {
 		"nfs.1": `"type":"nfs","server":"nas","export":"/disks","path":"/mnt/pve/nfs.1","shared":1`,
 	} {
 		defined = append(defined, fmt.Sprintf(`{"storage":%q,"content":"images",%s}`, s, definition))
-		r.On("GET /nodes/"+node+"/storage/"+s+"/status", Data(`{"active":1,"enabled":1}`))
+		active = append(active, fmt.Sprintf(`{"storage":%q,"active":1,"enabled":1}`, s))
 	}
+	r.On("GET /nodes/"+node+"/storage?content=images%2Crootdir", Data("["+strings.Join(active, ",")+"]"))
 	return r.On("GET "+guest+"/config?current=1", config).
 		On("GET "+guest+"/snapshot", Data(`[{"name":"current","description":"You are here!"}]`)).
 		On("GET "+guest+"/pending", Data(`[{"key":"name","value":"web"}]`)).

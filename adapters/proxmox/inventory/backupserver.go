@@ -1,0 +1,176 @@
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A node has three workers for logins and most other calls. A read of a backup server holds one of them, for two minutes if the
+// datastore hangs. So each node has one lane for the reads of each server, and a second one for those that a restore can't do
+// without. Servers don't share lanes: one that is switched off must not hide the backups on another.
+
+// A Need says how much depends on a read of a backup server. It makes no difference on other storages.
+type Need int
+
+// The needs.
+const (
+	// Required reads wait for their turn, and then for the host's answer.
+	Required Need = iota
+	// Optional reads give up if the server stalls.
+	Optional
+	// ForRestore is for the backup that is restored. Such reads only queue behind each other.
+	ForRestore
+	// BesideRestore is for the other backups in the plan of a restore. They stay out of the restore's lane, where one that hangs
+	// would block it, and they give up early.
+	BesideRestore
+)
+
+const besideRestoreTimeout = 2 * time.Second
+
+// IsBackupServer reports whether the storage is on a Proxmox Backup Server.
+func (s Storage) IsBackupServer() bool { return s.Type == "pbs" }
+
+type laneKey struct {
+	node, server string
+	forRestore   bool
+}
+
+// laneTo returns the lane for a read of a storage; nil if that is no backup server.
+func (cl *Cluster) laneTo(ctx context.Context, node, storage string, need Need) (*lane, error) {
+	var all []Storage
+	err := cl.ReadCluster(ctx, "/storage", &all)
+	i := slices.IndexFunc(all, func(s Storage) bool { return s.Name == storage && s.IsBackupServer() })
+	if err != nil || i < 0 {
+		return nil, err
+	}
+	key := laneKey{node, serverOf(all[i], all), need == ForRestore}
+
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	if cl.lanes == nil {
+		cl.lanes = make(map[laneKey]*lane)
+	}
+	if cl.lanes[key] == nil {
+		cl.lanes[key] = newLane()
+	}
+	return cl.lanes[key], nil
+}
+
+// serverOf returns one address for all storages on a server. The same certificate shows that two addresses lead to one server.
+func serverOf(s Storage, all []Storage) string {
+	address := strings.ToLower(s.Server)
+	for _, other := range all {
+		if s.Fingerprint != "" && strings.EqualFold(s.Fingerprint, other.Fingerprint) {
+			address = min(address, strings.ToLower(other.Server))
+		}
+	}
+	return address
+}
+
+// A backupRead is a read of a storage that may be a backup server.
+type backupRead struct {
+	node, storage, path string
+	need                Need
+}
+
+// inTurn calls read, in the lane of the storage if that has one. After an error, read may still be running.
+func (cl *Cluster) inTurn(ctx context.Context, q backupRead, read func(context.Context) error) error {
+	l, err := cl.laneTo(ctx, q.node, q.storage, q.need)
+	if err != nil {
+		return err
+	}
+	if l == nil {
+		return read(ctx)
+	}
+
+	if q.need == BesideRestore {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, besideRestoreTimeout, errors.New("a restore doesn't wait for other backups"))
+		defer cancel()
+	}
+	path, _, _ := strings.Cut(q.path, "?")
+	return l.do(ctx, path, q.need != Optional, read)
+}
+
+// ReadInTurn lets a read of a storage that uses a caller's credential share the limit for backup servers. Read must end by itself,
+// and return the host's status, or 0 if a request was sent and not answered. After an error, read may still be running.
+func (cl *Cluster) ReadInTurn(ctx context.Context, node, storage string, read func(context.Context) (status int)) error {
+	q := backupRead{node, storage, contentPath(node, storage), Required}
+	return cl.inTurn(ctx, q, func(ctx context.Context) error {
+		status := read(ctx)
+		if status != 0 && status < http.StatusBadGateway {
+			return nil
+		}
+		return &api.RequestError{
+			Method: http.MethodGet, Path: q.path, Written: status != statusNotConnected, Err: errors.New("the node didn't answer"),
+		}
+	})
+}
+
+// readBackups decodes a path about a storage that may be a backup server.
+func (r reader) readBackups(ctx context.Context, q backupRead, into any) error {
+	at := r.h.At(q.node)
+	if api.HasReadAs(ctx, r.user, at, q.path) {
+		return r.read(ctx, at, q.path, into)
+	}
+
+	var reply api.Reply
+	err := r.h.inTurn(ctx, q, func(ctx context.Context) (err error) {
+		reply, err = r.get(ctx, at, q.path)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	err = reply.Decode(into)
+	if err != nil {
+		return fmt.Errorf("GET %s: %w", q.path, err)
+	}
+	return nil
+}
+
+// readBackup decodes a path about one backup.
+func (cl *Cluster) readBackup(ctx context.Context, node, volid, path string, need Need, into any) error {
+	if !op.OnBackupServer(volid) {
+		return cl.readStorage(ctx, node, path, into)
+	}
+
+	r, err := cl.lister(ctx)
+	if err != nil {
+		return err
+	}
+	storage, _, _ := strings.Cut(volid, ":")
+	return r.readBackups(ctx, backupRead{node, storage, path, need}, into)
+}
+
+// listInTurn is listVolumes for a storage that may be a backup server.
+func (cl *Cluster) listInTurn(ctx context.Context, node, storage, query string, need Need) ([]Volume, error) {
+	r, err := cl.lister(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	var rows []Volume
+	err = r.readBackups(ctx, backupRead{node, storage, contentPath(node, storage) + query, need}, &rows)
+	if err != nil {
+		return nil, err
+	}
+	return rows, nil
+}
+
+// backupsQuery selects the backups of a VMID, or of all if it is 0. Without a VMID, a backup server opens every backup that it has.
+func backupsQuery(vmid int) string {
+	if vmid == 0 {
+		return "?content=backup"
+	}
+	return "?content=backup&vmid=" + api.FormatVMID(vmid)
+}

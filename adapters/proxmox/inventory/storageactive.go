@@ -1,0 +1,64 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
+)
+
+// IsStorageActive asks a node whether it can use a storage for disks now.
+//
+// It never asks for the storage's status. For that, the host activates all storages, and waits seven seconds for each backup server
+// that is off. Only a list by content skips the others (pve-storage Storage.pm#storage_info).
+func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (bool, error) {
+	if look := host.LookOf(ctx); look != nil {
+		if _, active := look.Answers.Load(activeStorage{node, storage}); active {
+			return true, nil
+		}
+	}
+
+	path := "/nodes/" + url.PathEscape(node) + "/storage?content=images%2Crootdir"
+	var rows []struct {
+		Storage string    `json:"storage"`
+		Active  *api.Flag `json:"active"`
+	}
+	err := cl.ReadNode(ctx, node, path, &rows)
+	if err != nil {
+		return false, err
+	}
+
+	for _, row := range rows {
+		switch {
+		case row.Storage != storage:
+		case row.Active == nil:
+			return false, fmt.Errorf("GET %s: the answer doesn't say whether storage %s is active", path, storage)
+		default:
+			return bool(*row.Active), nil
+		}
+	}
+	return cl.activates(ctx, node, storage)
+}
+
+// activates is IsStorageActive for a storage that has other content types, and may hold disks all the same. A list of its content
+// activates only that storage, and a list of snippets opens no image.
+func (cl *Cluster) activates(ctx context.Context, node, storage string) (bool, error) {
+	_, err := cl.Get(ctx, cl.At(node), contentPath(node, storage)+"?content=snippets")
+	if e := api.AsStatus(err); e != nil && api.MatchAny(ActivationFailures(), e.Text()) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// ActivationFailures match the host's errors for a storage that is off (pve-storage Storage.pm#activate_storage, and its plugins).
+func ActivationFailures() []api.Pattern {
+	return api.WholeTexts(
+		`storage '[^'\n]+' is disabled`,
+		`storage '[^'\n]+' is not available on node '[^'\n]+'`,
+		`storage '[^'\n]+' is not online`,
+		`(?:unable to|could not) activate storage '(?s:.+)`,
+		`mount error: (?s:.+)`,
+	)
+}
