@@ -67,6 +67,9 @@ func (x *planner) describeBackups(ctx context.Context) {
 		if keys := subject.archive.Drops(); len(keys) > 0 {
 			addNote(&subject.PlanItem, op.NoteDrops+strings.Join(keys, ", "))
 		}
+		if storages := x.seen.Archive.StoragesUnchecked; len(storages) > 0 {
+			addNote(&subject.PlanItem, op.NoteUncheckedStorages+strings.Join(storages, ", "))
+		}
 		if subject.err != nil {
 			addNote(&subject.PlanItem, op.NoteUnread)
 		}

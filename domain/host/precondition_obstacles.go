@@ -14,6 +14,7 @@ import (
 // should.
 func obstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	why := needsRoot(seen) // first, because removing the others wouldn't help
+	why = append(why, storagesOff(seen)...)
 	for _, c := range in.About().Needs {
 		why = append(why, obstacle(c, in, seen)...)
 	}
@@ -32,6 +33,16 @@ func needsRoot(seen op.Observed) op.Obstacles {
 	return op.Obstacles{op.Obstaclef(op.FieldRootOnly, "only root@pam can restore %s, and writ uses a token. "+
 		"As root@pam, restore to a free VMID through the gateway. Or keep the VMID with %s on node %s, which raises the alarm for a bypass",
 		list(seen.Archive.RootOnly), command, seen.Node)}
+}
+
+// storagesOff returns an obstacle if a restore can only fail. The host deletes a machine's disks before it activates the storages
+// for the new ones.
+func storagesOff(seen op.Observed) op.Obstacles {
+	if seen.Archive == nil || len(seen.Archive.StoragesOff) == 0 {
+		return nil
+	}
+	return op.Obstacles{op.Obstaclef(op.FieldStorageOff,
+		"%s, so the restore can't create its disks: choose another storage, or bring that one back", list(seen.Archive.StoragesOff))}
 }
 
 // QuickObstacles returns the obstacles that a guest's configuration and status show: finding the others takes longer.

@@ -180,6 +180,10 @@ type VolumeSeen struct {
 	// from it. Neither is recorded.
 	Damaged  bool     `json:"-"`
 	RootOnly []string `json:"-"`
+	// StoragesOff says why storages can't take the disks of a restore from this backup. StoragesUnchecked names those whose state
+	// is unknown. Neither is recorded.
+	StoragesOff       []string `json:"-"`
+	StoragesUnchecked []string `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
 	Recreated string `json:"-"`
 	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected: that guest has a

@@ -24,6 +24,8 @@ const (
 	NoteUnread = "its settings are unknown"
 	// NoteDrops precedes the settings that a restore leaves out.
 	NoteDrops = "DROPS "
+	// NoteUncheckedStorages precedes the storages that must take a restore's disks, and may be off.
+	NoteUncheckedStorages = "can't tell the state of storage "
 	// GapBackups begins PlanGap.What if backups could not be listed.
 	GapBackups = "backups "
 )
@@ -56,11 +58,11 @@ func (i PlanItem) Damaged() bool {
 
 func (i PlanItem) isUnread() bool { return strings.Contains(i.Note, NoteUnread) }
 
-// dropped returns the settings that the restore of this backup leaves out.
-func (i PlanItem) dropped() string {
-	_, rest, _ := strings.Cut(i.Note, NoteDrops)
-	settings, _, _ := strings.Cut(rest, ";")
-	return settings
+// noteAfter returns what follows a phrase in the item's note; empty if the note lacks the phrase.
+func (i PlanItem) noteAfter(phrase string) string {
+	_, rest, _ := strings.Cut(i.Note, phrase)
+	note, _, _ := strings.Cut(rest, ";")
+	return note
 }
 
 // IsRestored reports whether a restore uses this backup.

@@ -131,7 +131,13 @@ func (p Plan) archiveWarnings() (all []Warning) {
 	if archive.Damaged() {
 		all = append(all, Warning{Title: "The backup is damaged", Text: "Its last verification failed."})
 	}
-	if settings := archive.dropped(); settings != "" {
+	if storages := archive.noteAfter(NoteUncheckedStorages); storages != "" {
+		all = append(all, Warning{
+			Title: "Storage " + storages + " couldn't be checked",
+			Text:  "If it is off, the restore fails, and the guest may be lost. Check it in Proxmox VE first.",
+		})
+	}
+	if settings := archive.noteAfter(NoteDrops); settings != "" {
 		all = append(all, Warning{
 			Title: "The container will lose " + settings,
 			Text:  "Only root@pam can restore such settings. Add them again on the node, or restore to a free VMID as root@pam.",
@@ -140,7 +146,7 @@ func (p Plan) archiveWarnings() (all []Warning) {
 	if archive.isUnread() {
 		all = append(all, Warning{
 			Title: "The backup's configuration can't be read",
-			Text:  "If the backup is damaged, or has settings that only root@pam can restore, the guest may be lost.",
+			Text:  "If the backup is damaged, needs a storage that is off, or has settings that only root@pam can restore, the guest may be lost.",
 		})
 	}
 	recordsVolumes := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.NotRestored != nil })

@@ -154,7 +154,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if err != nil {
 		return nil, false, err
 	}
-	if i := r.plan.Obstacles.Index(op.FieldRootOnly); i >= 0 { // no approval, shutdown or wait changes a backup
+	if i := r.plan.Obstacles.Index(op.FieldRootOnly, op.FieldStorageOff); i >= 0 { // no approval or shutdown cures these
 		return nil, false, refused(reasonNotNow, "", "%s", r.plan.Obstacles[i].Text)
 	}
 	r.doc.After = spec.after

@@ -21,7 +21,7 @@ type Answer struct {
 	State      string    `json:"state" enum:"started,launching,task-running,succeeded" doc:"The operation's state on record."`
 	UPID       string    `json:"upid,omitempty" doc:"The host's task, if known."`
 	Detail     string    `json:"detail" doc:"What happened, for people."`
-	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain. Check their storage, then remove them: the operation does not run again."`
+	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes of the target that remain, outside any configuration. The operation does not run again. After a restore, they may hold data that the backup lacks."`
 	Warnings   []string  `json:"warnings,omitempty" nullable:"false" doc:"Warnings about the writ under the current policy, for people. They don't stop the operation."`
 	Since      time.Time `json:"since" doc:"When the operation entered its state."`
 }

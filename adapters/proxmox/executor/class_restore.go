@@ -85,6 +85,7 @@ func guestsPath(node string, typ op.GuestType) string {
 
 // observeRestore reads the guest and the backup that replaces it.
 func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+	ctx = h.ReadOnce(ctx) // the old and the new disks share the node's list of storages, which is slow while one is off
 	seen, err := observeRemoval(ctx, h, a)
 	if err != nil || !seen.Found {
 		return seen, err
@@ -103,7 +104,9 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 			"wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
 	if seen.Archive != nil {
-		seen.Archive.RootOnly = rootOnlySettings(ctx, h, a, seen)
+		archive := archiveInTime(ctx, h, a, seen)
+		seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
+		seen.Archive.StoragesOff, seen.Archive.StoragesUnchecked = checkTargets(ctx, h, seen.Node, archive.Targets(a.Intent.Params))
 	}
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
 	return seenOrUnsettled(a.Intent.Target, seen, err)
@@ -113,23 +116,32 @@ const (
 	// archiveTimeout limits the wait for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
 	archiveTimeout = 15 * time.Second
 	archivePause   = time.Second
+	// targetsTimeout does the same for the storages. The host needs up to ten seconds to find that an NFS server is off.
+	targetsTimeout = 12 * time.Second
 )
 
-// rootOnlySettings returns what only root@pam can restore. A configuration that can't be read in time is no obstacle, because this
+// checkTargets checks the storages that must take a restore's disks. One that can't be checked is no obstacle: the plan warns of it.
+func checkTargets(ctx context.Context, h *inventory.Cluster, node string, storages []string) (off, unchecked []string) {
+	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
+	defer cancel()
+	return h.CheckStorages(ctx, node, storages)
+}
+
+// archiveInTime returns a backup's configuration, or an empty one. One that can't be read in time is no obstacle, because this
 // may be the only backup, and the plan warns of it. A launch retries until then, so that a brief outage doesn't hide an id map.
-func rootOnlySettings(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) []string {
+func archiveInTime(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) inventory.Archive {
 	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
 	launches := a.Nonce != ""
 	for {
 		archive, err := h.ReadArchiveAs(ctx, seen.Node, seen.Archive.ID, inventory.ForRestore)
 		if !launches || !api.Unavailable(err) {
-			return archive.RootOnly(a.Intent.Params, seen)
+			return archive
 		}
 		select {
 		case <-time.After(archivePause):
 		case <-ctx.Done():
-			return nil
+			return inventory.Archive{}
 		}
 	}
 }
@@ -138,11 +150,9 @@ func rootOnlySettings(ctx context.Context, h *inventory.Cluster, a host.Attempt,
 // pve-container API2/LXC.pm#create_vm).
 func beforeRestoreFork(t Attempt) []api.Pattern {
 	id := api.FormatVMID(t.Guest.VMID)
-	return api.WholeTexts(
+	return append(inventory.ActivationFailures(), api.WholeTexts(
 		`cluster not ready - no quorum\?`,
 		`storage '[^'\n]+' does not exist`,
-		`storage '[^'\n]+' is disabled`,
-		`storage '[^'\n]+' is not available on node '[^'\n]+'`,
 		`volume '[^'\n]+' does not exist`,
 		`unable to use volume [^\n]+ - content type needs to be 'backup'`,
 		`unable to restore (?:VM|CT) `+id+` - (?:VM|CT) `+id+` already exists on node '[A-Za-z0-9-]+'`,
@@ -155,5 +165,5 @@ func beforeRestoreFork(t Attempt) []api.Pattern {
 		`CT `+id+` already exists on node '[A-Za-z0-9-]+'`,
 		`VM `+id+` already exists on node '[A-Za-z0-9-]+'`,
 		`can't overwrite running container`,
-	)
+	)...)
 }

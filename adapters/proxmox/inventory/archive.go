@@ -33,6 +33,15 @@ func (a Archive) Storages() []string {
 	return slices.Compact(slices.Sorted(maps.Values(a.DefaultStorages)))
 }
 
+// Targets returns the storages on which a restore creates disks.
+func (a Archive) Targets(p op.Params) []string {
+	diskless := a.Guest.Type == op.QEMU && len(a.DefaultStorages) == 0 && len(a.Omits) == 0
+	if p.Storage == "" || diskless {
+		return a.Storages()
+	}
+	return []string{p.Storage}
+}
+
 // archivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
 func (cl *Cluster) archivedConfig(ctx context.Context, node, volid string, need Need) (string, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/vzdump/extractconfig?volume=" + url.QueryEscape(volid)
@@ -78,7 +87,7 @@ func ParseArchive(text string) (Archive, error) {
 				note = plain
 			}
 			values["description"] += note + "\n"
-		} else if key, value, ok := strings.Cut(line, ":"); ok {
+		} else if key, value, ok := cutSetting(line); ok {
 			values[key] = strings.ToValidUTF8(strings.TrimSpace(value), "\uFFFD")
 		}
 	}
@@ -115,6 +124,15 @@ func ParseArchive(text string) (Archive, error) {
 	}
 	slices.Sort(a.Omits)
 	return a, nil
+}
+
+// cutSetting splits a line of a configuration. Raw LXC settings may also use an equals sign (pve-container
+// LXC/Config.pm#parse_pct_config).
+func cutSetting(line string) (key, value string, ok bool) {
+	if i := strings.IndexAny(line, ":="); i >= 0 && isRawSetting(line) {
+		return strings.TrimSpace(line[:i]), line[i+1:], true
+	}
+	return strings.Cut(line, ":")
 }
 
 // isDiskInUse reports whether an option attaches a disk that is on a storage.

@@ -46,9 +46,15 @@ func rootOnly(key, value string) string {
 
 // Drops returns the keys that a token's restore leaves out (pve-container LXC/Create.pm#sanitize_and_merge_config).
 func (a Archive) Drops() (keys []string) {
-	for key := range a.settings {
+	for key, value := range a.settings {
 		// The host reads lxc.environment.runtime as the option env, and an id map is an obstacle.
 		if isRawSetting(key) && key != "lxc.environment.runtime" && key != "lxc.idmap" {
+			keys = append(keys, key)
+		}
+
+		// The check of a token's rights skips such a card by mistake (pve-container LXC.pm#check_bridge_access).
+		_, hasBridge := Property(value, "bridge")
+		if a.Guest.Type == op.LXC && strings.TrimRight(key, "0123456789") == "net" && !hasBridge {
 			keys = append(keys, key)
 		}
 	}

@@ -62,3 +62,21 @@ func ActivationFailures() []api.Pattern {
 		`mount error: (?s:.+)`,
 	)
 }
+
+// CheckStorages returns why a node can't use some of the storages, and the names of those that couldn't be checked.
+func (cl *Cluster) CheckStorages(ctx context.Context, node string, storages []string) (off, unchecked []string) {
+	all, err := ReadStorages(ctx, cl)
+	if err != nil {
+		return nil, storages
+	}
+
+	for _, storage := range storages {
+		why, err := all.unusable(ctx, node, storage)
+		if err != nil {
+			unchecked = append(unchecked, storage)
+		} else if why.Exists() {
+			off = append(off, why.String())
+		}
+	}
+	return off, unchecked
+}

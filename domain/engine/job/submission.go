@@ -162,7 +162,7 @@ func AnswerFor(o *op.Op) Answer {
 		case len(a.LeftBehind) > 0:
 			a.Detail = "it took effect"
 		}
-		a.Detail += o.Succeeded.DroppedNote() + leftBehind(a.LeftBehind)
+		a.Detail += o.Succeeded.DroppedNote() + leftBehind(o.Succeeded)
 	case op.StateFailed, op.StateFailedClean:
 		a.Outcome = Failed
 		a.Failure = o.Failed
@@ -180,7 +180,8 @@ func AnswerFor(o *op.Op) Answer {
 	return a
 }
 
-func leftBehind(volumes []string) string {
+func leftBehind(e *op.Succeeded) string {
+	volumes := e.Residue
 	if len(volumes) == 0 {
 		return ""
 	}
@@ -188,5 +189,12 @@ func leftBehind(volumes []string) string {
 	if most := 10; len(volumes) > most {
 		shown, more = volumes[:most], fmt.Sprintf(" and %d more", len(volumes)-most)
 	}
-	return ", but volumes are left behind: " + strings.Join(shown, ", ") + more + ". Look at their storage, then remove them"
+
+	advice := "Look at their storage, then remove them"
+	if g := e.Target.Guest; e.Class == op.RestoreOverwrite && g != nil && g.Type == op.QEMU {
+		// Approvers were told that disks which the backup lacks would stay. The host doesn't attach them while any storage is off.
+		advice = fmt.Sprintf("They may hold data that is in no backup. Once all storages are online, "+
+			"run qm disk rescan --vmid %d to get them back as unused disks", g.VMID)
+	}
+	return ", but volumes are left behind: " + strings.Join(shown, ", ") + more + ". " + advice
 }
