@@ -203,6 +203,14 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 			x.plan.TakesAway[0].Verification = b.Verification.State
 			continue
 		}
+		same, err := x.isOtherNameOf(ctx, taken, b)
+		if err != nil {
+			x.unread(what+": whether "+b.VolID+" is a copy, or the same one", err)
+		}
+		if same || err != nil {
+			continue
+		}
+
 		i := contentItem(b.Volume)
 		if !b.Shared {
 			addNote(&i, "on node "+b.Node)
@@ -216,4 +224,20 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		}
 		x.found = append(x.found, listed)
 	}
+}
+
+// isOtherNameOf reports whether a listed backup is the taken one, under a second name of its storage.
+func (x *planner) isOtherNameOf(ctx context.Context, taken string, b inventory.ListedBackup) (bool, error) {
+	storage, name, _ := strings.Cut(b.VolID, ":")
+	if !strings.HasSuffix(taken, ":"+name) {
+		return false, nil
+	}
+
+	storages, err := inventory.ReadStorages(ctx, x.host)
+	if err != nil {
+		return false, err
+	}
+	names, err := storages.Names(ctx, x.seen.Node, taken)
+	samePlace := b.Node == x.seen.Node || storages.Everywhere(storage)
+	return samePlace && slices.Contains(names, storage), err
 }

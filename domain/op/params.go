@@ -35,7 +35,7 @@ type Params struct {
 	AllowIdentityMismatch *bool `json:"allow_identity_mismatch,omitempty" doc:"restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3."`
 	SyncTimeOnResume      *bool `json:"sync_time_on_resume,omitempty" doc:"snapshot-rollback of a virtual machine, since Proxmox VE 9.3: set its clock after a rollback with memory. Without it, the guest's agent option decides."`
 
-	BWLimit      *int   `json:"bwlimit,omitempty" minimum:"0" maximum:"1000000000" doc:"restore-overwrite: the bandwidth limit in KiB/s; 0 for none."`
+	BWLimit      *int   `json:"bwlimit,omitempty" minimum:"0" maximum:"1000000000" doc:"restore-overwrite: the bandwidth limit in KiB/s; 0 for none. The host's limits still apply."`
 	GuestName    string `json:"guest_name,omitempty" maxLength:"255" doc:"restore-overwrite: the guest's name or hostname, instead of the backup's."`
 	Memory       *int   `json:"memory,omitempty" minimum:"16" maximum:"100000000" doc:"restore-overwrite: the guest's memory in MiB, instead of the backup's."`
 	Cores        *int   `json:"cores,omitempty" minimum:"1" maximum:"8192" doc:"restore-overwrite: the guest's cores, instead of the backup's."`
@@ -235,9 +235,9 @@ func (p Params) RestoreOptions() []string {
 	switch {
 	case p.BWLimit == nil:
 	case *p.BWLimit == 0:
-		all = append(all, "no bandwidth limit")
+		all = append(all, "no bandwidth limit of its own, but the host's limits still apply")
 	default:
-		all = append(all, fmt.Sprintf("bandwidth limit: %d KiB/s", *p.BWLimit))
+		all = append(all, fmt.Sprintf("bandwidth limit: %d KiB/s, but the host's limits still apply", *p.BWLimit))
 	}
 	return all
 }

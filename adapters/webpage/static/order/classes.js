@@ -70,7 +70,7 @@ export const parameters = {
   timeout: { is: "whole", doc: "guest-shutdown, guest-reboot: seconds that the guest has to shut down." },
   allow_identity_mismatch: { is: "truth", doc: "restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3." },
   sync_time_on_resume: { is: "truth", doc: "snapshot-rollback of a virtual machine, since Proxmox VE 9.3: set its clock after a rollback with memory. Without it, the guest's agent option decides." },
-  bwlimit: { is: "whole", doc: "restore-overwrite: the bandwidth limit in KiB/s; 0 for none." },
+  bwlimit: { is: "whole", doc: "restore-overwrite: the bandwidth limit in KiB/s; 0 for none. The host's limits still apply." },
   guest_name: { is: "text", doc: "restore-overwrite: the guest's name or hostname, instead of the backup's." },
   memory: { is: "whole", doc: "restore-overwrite: the guest's memory in MiB, instead of the backup's." },
   cores: { is: "whole", doc: "restore-overwrite: the guest's cores, instead of the backup's." },

@@ -64,7 +64,8 @@ const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest,
 
 const restoreOptions = ({ guest_name: name, memory, cores, sockets, unprivileged, bwlimit }) => [
   name && `name: ${name}`, memory && `memory: ${memory} MiB`, cores && `cores: ${cores}`, sockets && `sockets: ${sockets}`,
-  unprivileged && 'unprivileged', bwlimit === 0 ? 'no bandwidth limit' : bwlimit && `bandwidth limit: ${bwlimit} KiB/s`,
+  unprivileged && 'unprivileged', bwlimit === 0 && "no bandwidth limit of its own, but the host's limits still apply",
+  bwlimit && `bandwidth limit: ${bwlimit} KiB/s, but the host's limits still apply`,
 ].filter(Boolean);
 
 // expectationWords lists what binds the order to what the signers saw, as names and values.
