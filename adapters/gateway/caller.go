@@ -31,7 +31,10 @@ type CallersConfig struct {
 	Clients func() Clients
 	// Accepted is called with Identify's context once the host has accepted the sender. Optional.
 	Accepted func(ctx context.Context)
-	Now      func() time.Time
+	// ReadInTurn calls read once it may list a storage without overloading the node. Read returns the host's status, or 0 without an
+	// answer. After an error, read may still be running. Optional.
+	ReadInTurn func(ctx context.Context, node, storage string, read func(context.Context) (status int)) error
+	Now        func() time.Time
 }
 
 // Callers authenticates and authorizes clients. Its methods may be called concurrently.
@@ -40,6 +43,7 @@ type Callers struct {
 	transport http.RoundTripper
 	clients   func() Clients
 	accept    func(ctx context.Context)
+	inTurn    func(ctx context.Context, node, storage string, read func(context.Context) int) error
 	now       func() time.Time
 
 	mu      sync.Mutex // guards the fields below
@@ -56,7 +60,7 @@ func NewCallers(c CallersConfig) *Callers {
 		c.Accepted = func(context.Context) {}
 	}
 	return &Callers{
-		host: c.Host, transport: c.Transport, clients: c.Clients, accept: c.Accepted, now: c.Now,
+		host: c.Host, transport: c.Transport, clients: c.Clients, accept: c.Accepted, inTurn: c.ReadInTurn, now: c.Now,
 		readers: make(map[[sha256.Size]byte]time.Time),
 	}
 }

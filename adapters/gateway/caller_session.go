@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Session sends requests of the gateway's own with a client's credential. It must not outlive the client's request.
+// A Session sends requests of the gateway's own with a client's credential. It must begin none after the client's request has ended.
 type Session struct {
 	callers *Callers
 	as      credential
@@ -93,7 +93,7 @@ const largeList = 32 << 20
 
 // Read decodes the data of a path. If the host refuses, the error is a *Refusal with its text.
 func (s Session) Read(ctx context.Context, path, query string, into any) error {
-	a, err := s.Do(ctx, op.Request{Method: http.MethodGet, Path: path, Query: query})
+	a, err := s.get(ctx, path, query)
 	switch {
 	case err != nil:
 		return err
@@ -104,4 +104,26 @@ func (s Session) Read(ctx context.Context, path, query string, into any) error {
 		return fmt.Errorf("can't parse the host's answer to GET %s: %w", path, err)
 	}
 	return nil
+}
+
+// get sends a read. If that is about a storage's content, it waits for its turn, because a backup server can block the node.
+func (s Session) get(ctx context.Context, path, query string) (SessionResponse, error) {
+	r := op.Request{Method: http.MethodGet, Path: path, Query: query}
+	below, onNode := strings.CutPrefix(path, "/nodes/")
+	parts := strings.Split(below, "/")
+	aboutContent := onNode && len(parts) > 3 && parts[1] == "storage"
+	if !aboutContent || s.callers.inTurn == nil {
+		return s.Do(ctx, r)
+	}
+
+	var answer SessionResponse
+	var failure error
+	err := s.callers.inTurn(ctx, parts[0], parts[2], func(ctx context.Context) int {
+		answer, failure = s.Do(ctx, r)
+		return answer.Status
+	})
+	if err != nil {
+		return SessionResponse{}, err
+	}
+	return answer, failure
 }

@@ -101,16 +101,25 @@ func (cl *Cluster) inTurn(ctx context.Context, q backupRead, read func(context.C
 }
 
 // ReadInTurn lets a read of a storage that uses a caller's credential share the limit for backup servers. Read must end by itself,
-// and return the host's status, or 0 if a request was sent and not answered. After an error, read may still be running.
+// and return the host's status, or 0 without an answer. After an error, read may still be running.
 func (cl *Cluster) ReadInTurn(ctx context.Context, node, storage string, read func(context.Context) (status int)) error {
-	q := backupRead{node, storage, contentPath(node, storage), Required}
-	return cl.inTurn(ctx, q, func(ctx context.Context) error {
+	l, err := cl.laneTo(ctx, node, storage, Required)
+	if err != nil {
+		return err
+	}
+	if l == nil {
+		read(ctx)
+		return nil
+	}
+
+	path := contentPath(node, storage)
+	return l.do(ctx, path, true, func(ctx context.Context) error {
 		status := read(ctx)
 		if status != 0 && status < http.StatusBadGateway {
 			return nil
 		}
 		return &api.RequestError{
-			Method: http.MethodGet, Path: q.path, Written: status != statusNotConnected, Err: errors.New("the node didn't answer"),
+			Method: http.MethodGet, Path: path, Written: status != statusNotConnected, Err: errors.New("the node didn't answer"),
 		}
 	})
 }

@@ -74,7 +74,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), localenv.Dial)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Transport: transport, Now: clock.System{}.Now,
-		Clients: clients.current, Accepted: markKnown,
+		Clients: clients.current, Accepted: markKnown, ReadInTurn: s.Host.ReadInTurn,
 	})
 	g.checker.Store(gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: clock.System{}.Now}))
 	g.relay = gateway.NewRelay(gateway.RelayConfig{
