@@ -115,6 +115,8 @@ type Desk struct {
 	cfg       Config
 	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
+	// restoreSlots are the hostSlots of restores, which must not queue behind plans that wait for a backup server.
+	restoreSlots chan struct{}
 
 	initLock   chan struct{} // holds one element while initTerm runs
 	restore    restoreProgress
@@ -123,7 +125,7 @@ type Desk struct {
 	mu          sync.Mutex // guards what follows
 	epoch       uint64     // of the term to which the cache belongs; 0: none
 	cache       map[op.Nonce]*cacheEntry
-	callerSlots map[string]chan struct{} // like hostSlots, for each caller
+	callerSlots map[slotShare]chan struct{} // like hostSlots, for each caller
 	// assignedEpoch is the term in which all open requests were compared with the streams of their guests.
 	assignedEpoch uint64
 	// obstacleCache holds the obstacles that were found for readers.
@@ -160,8 +162,9 @@ func NewDesk(cfg Config) (*Desk, error) {
 	d := &Desk{
 		cfg:           cfg,
 		hostSlots:     make(chan struct{}, maxHostReads),
+		restoreSlots:  make(chan struct{}, maxHostReads),
 		initLock:      make(chan struct{}, 1),
-		callerSlots:   make(map[string]chan struct{}),
+		callerSlots:   make(map[slotShare]chan struct{}),
 		obstacleCache: make(map[op.Nonce]cachedObstacles),
 	}
 	d.restore.lock = make(chan struct{}, 1)
@@ -169,8 +172,24 @@ func NewDesk(cfg Config) (*Desk, error) {
 	return d, nil
 }
 
-// hostSlotsOf returns a caller's share of hostSlots.
-func (d *Desk) hostSlotsOf(caller string) chan struct{} {
+// A slotShare identifies a caller's share of some slots.
+type slotShare struct {
+	caller string
+	of     chan struct{}
+}
+
+// slotsFor returns the slots for surveys of a class.
+func (d *Desk) slotsFor(c op.Class) chan struct{} {
+	if c == op.RestoreOverwrite {
+		return d.restoreSlots
+	}
+	return d.hostSlots
+}
+
+// hostSlotsOf returns a caller's share of the slots for a class.
+func (d *Desk) hostSlotsOf(name string, c op.Class) chan struct{} {
+	caller := slotShare{name, d.slotsFor(c)}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.callerSlots[caller] == nil {

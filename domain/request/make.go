@@ -255,7 +255,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	// The caller's own queue comes first, so that a caller with many requests doesn't delay others.
-	for _, queue := range []chan struct{}{d.hostSlotsOf(by.Name), d.hostSlots} {
+	for _, queue := range []chan struct{}{d.hostSlotsOf(by.Name, in.Class), d.slotsFor(in.Class)} {
 		select {
 		case queue <- struct{}{}:
 			defer func() { <-queue }()

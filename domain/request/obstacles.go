@@ -79,8 +79,8 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	select { // the keeper's surveys have their own limit, so that a storage that hangs doesn't block people
-	case d.hostSlots <- struct{}{}:
-		defer func() { <-d.hostSlots }()
+	case d.slotsFor(doc.Class) <- struct{}{}:
+		defer func() { <-d.slotsFor(doc.Class) }()
 	case <-ctx.Done():
 		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: the service is busy with other looks at the host; try again")}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -36,9 +35,6 @@ func (d *Desk) readPlan(ctx context.Context, spec Spec, in op.Intent, w draftWai
 	return plan, nil
 }
 
-// onBackupServer matches the id of a backup on Proxmox Backup Server.
-var onBackupServer = regexp.MustCompile(`:backup/(vm|ct)/`)
-
 // withActiveJobs adds to a plan the backup jobs that go on while its guest waits. They aren't part of the plan's digest.
 //
 // The guest must stay in its jobs if the rule demands a backup. The same holds for a later day without the recycle bin: that order
@@ -48,7 +44,7 @@ func (d *Desk) withActiveJobs(ctx context.Context, plan op.Plan, w draftWait) op
 		return plan
 	}
 	for i, item := range plan.Remains {
-		if onBackupServer.MatchString(item.Name) {
+		if op.OnBackupServer(item.Name) {
 			plan.Remains[i].Note = strings.TrimPrefix(item.Note+"; the backup server may prune it unless it is protected", "; ")
 		}
 	}
