@@ -26,8 +26,8 @@ func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (b
 		Active  *api.Flag `json:"active"`
 	}
 	err := cl.ReadNode(ctx, node, path, &rows)
-	if err != nil {
-		return false, err
+	if err != nil { // any other storage may be the cause
+		return cl.activates(ctx, node, storage)
 	}
 
 	for _, row := range rows {
@@ -42,10 +42,10 @@ func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (b
 	return cl.activates(ctx, node, storage)
 }
 
-// activates is IsStorageActive for a storage that has other content types, and may hold disks all the same. A list of its content
-// activates only that storage, and a list of snippets opens no image.
+// activates is IsStorageActive for a storage that the node's list doesn't show, such as one with other content types. A list of
+// its content activates only that storage, and with the highest VMID it opens no image.
 func (cl *Cluster) activates(ctx context.Context, node, storage string) (bool, error) {
-	_, err := cl.Get(ctx, cl.At(node), contentPath(node, storage)+"?content=snippets")
+	err := cl.token().readBackups(ctx, backupRead{node, storage, contentPath(node, storage) + "?vmid=999999999", Optional}, new([]Volume))
 	if e := api.AsStatus(err); e != nil && api.MatchAny(ActivationFailures(), e.Text()) {
 		return false, nil
 	}

@@ -110,7 +110,8 @@ func (cl *Cluster) volumesLike(ctx context.Context, node, storage, name string, 
 	if op.OnBackupServer(storage + ":" + name) {
 		return cl.listInTurn(ctx, node, storage, backupsQuery(op.ParseVolumeName(name).BackupOwner), need)
 	}
-	if strings.HasPrefix(name, "backup/") { // a mistyped name may still be about a backup server
+	// A mistyped name may still be about a backup server. Finding that out isn't worth another read.
+	if strings.HasPrefix(name, "backup/") && api.HasRead(ctx, cl.Front, "/storage") {
 		return cl.listInTurn(ctx, node, storage, backupsQuery(0), Required)
 	}
 	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {

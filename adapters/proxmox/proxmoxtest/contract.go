@@ -168,18 +168,19 @@ func (m method) complain(got Call, inPath map[string]string) op.Obstacle {
 
 // formats are the API's own formats of writ's parameters.
 var formats = map[string]*regexp.Regexp{
-	"prune-backups":       regexp.MustCompile(`^keep-(?:all=[01]|(?:last|hourly|daily|weekly|monthly|yearly)=[0-9]+)$`),
-	"pve-configid-list":   regexp.MustCompile(`^[a-z][a-z0-9_]*(?:,[a-z][a-z0-9_]*)*$`),
-	"pve-node":            regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?$`),
-	"pve-vmid":            regexp.MustCompile(`^[1-9][0-9]{2,8}$`),
-	"pve-vmid-list":       regexp.MustCompile(`^[1-9][0-9]{2,8}(?:,[1-9][0-9]{2,8})*$`),
-	"pve-configid":        regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]+$`),
-	"pve-storage-content": regexp.MustCompile(`^(?:images|rootdir|vztmpl|iso|backup|snippets|import|none)$`),
-	"pve-storage-id":      regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9._-]*[a-zA-Z0-9]$`),
-	"pve-userid":          regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9._-]+$`),
-	"pve-poolid":          regexp.MustCompile(`^[A-Za-z0-9._-]+(?:/[A-Za-z0-9._-]+){0,2}$`),
-	"pve-roleid-list":     regexp.MustCompile(`^[A-Za-z0-9._-]+$`),
-	"pve-tokenid-list":    regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9._-]+![A-Za-z][A-Za-z0-9._-]+$`),
+	"prune-backups":            regexp.MustCompile(`^keep-(?:all=[01]|(?:last|hourly|daily|weekly|monthly|yearly)=[0-9]+)$`),
+	"pve-configid-list":        regexp.MustCompile(`^[a-z][a-z0-9_]*(?:,[a-z][a-z0-9_]*)*$`),
+	"pve-node":                 regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?$`),
+	"pve-vmid":                 regexp.MustCompile(`^[1-9][0-9]{2,8}$`),
+	"pve-vmid-list":            regexp.MustCompile(`^[1-9][0-9]{2,8}(?:,[1-9][0-9]{2,8})*$`),
+	"pve-configid":             regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]+$`),
+	"pve-storage-content":      regexp.MustCompile(`^(?:images|rootdir|vztmpl|iso|backup|snippets|import|none)$`),
+	"pve-storage-content-list": regexp.MustCompile(`^(?:(?:images|rootdir|vztmpl|iso|backup|snippets|import)(?:,|$))+$`),
+	"pve-storage-id":           regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9._-]*[a-zA-Z0-9]$`),
+	"pve-userid":               regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9._-]+$`),
+	"pve-poolid":               regexp.MustCompile(`^[A-Za-z0-9._-]+(?:/[A-Za-z0-9._-]+){0,2}$`),
+	"pve-roleid-list":          regexp.MustCompile(`^[A-Za-z0-9._-]+$`),
+	"pve-tokenid-list":         regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9._-]+![A-Za-z][A-Za-z0-9._-]+$`),
 
 	"pve-ha-resource-or-vm-id": regexp.MustCompile(`^(?:[a-z]+:\S+|[0-9]+)$`),
 }
