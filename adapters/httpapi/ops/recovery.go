@@ -267,6 +267,8 @@ func identity(seen op.Observed) string {
 		return "on " + strings.Join(seen.Pool.Members, ", ")
 	case seen.Disk != nil:
 		return fmt.Sprintf("serial number or WWN %s, %d bytes", cmp.Or(seen.Disk.Serial, seen.Disk.WWN), seen.Disk.Size)
+	case seen.Volume != nil && op.OnBackupServer(seen.Volume.ID):
+		return "made at " + time.Unix(seen.Volume.CTime, 0).UTC().Format(time.RFC3339)
 	case seen.Volume != nil:
 		return fmt.Sprintf("%d bytes", seen.Volume.Size)
 	}

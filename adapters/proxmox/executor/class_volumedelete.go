@@ -207,7 +207,7 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	still := fmt.Sprintf("storage %s lists it, with the same size and time", storage)
 	if now.CTime == 0 {
 		still = fmt.Sprintf("storage %s lists it, with the same size", storage)
-	} else if now.Size != p.Before.Volume.Size {
+	} else if op.OnBackupServer(now.ID) {
 		still = fmt.Sprintf("storage %s lists it, with the same time", storage)
 	}
 	if orphan.Exists() {

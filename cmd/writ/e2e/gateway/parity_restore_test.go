@@ -44,9 +44,10 @@ func restoreCases() map[string]restoreCase {
 			kind: ct, backup: settings{"lxc.mount.entry": "/dev/net dev/net none bind", "lxc.cgroup2.devices.allow": "c 10:200 rwm"},
 			dropped: "lxc.cgroup2.devices.allow, lxc.mount.entry",
 		},
-		"id map":       {kind: ct, backup: settings{"lxc.idmap": "u 1000 1000 1"}, refused: "lxc.idmap"},
-		"large id map": {kind: ct, backup: settings{"lxc.idmap": "u 0 100000 165536"}, refused: "lxc.idmap"},
-		"bind mount":   {kind: ct, backup: settings{"mp3": "/tank/films,mp=/films"}, refused: "mp3"},
+		"card without a bridge": {kind: ct, backup: settings{"net1": "name=eth1,hwaddr=02:00:00:00:01:01"}, dropped: "net1"},
+		"id map":                {kind: ct, backup: settings{"lxc.idmap": "u 1000 1000 1"}, refused: "lxc.idmap"},
+		"large id map":          {kind: ct, backup: settings{"lxc.idmap": "u 0 100000 165536"}, refused: "lxc.idmap"},
+		"bind mount":            {kind: ct, backup: settings{"mp3": "/tank/films,mp=/films"}, refused: "mp3"},
 		"ordinary machine": {kind: vm, backup: settings{
 			"args": "-no-hpet", "serial0": "/dev/ttyS0", "affinity": "0-1", "hugepages": "2", "usb0": "spice", "usb1": "host=SPICE,usb3=1",
 			"usb2": "mapping=key", "hostpci0": "mapping=gpu,pcie=1",
@@ -96,7 +97,10 @@ func (c restoreCase) compare(t *testing.T) {
 	}
 	want := direct.facts()
 	if c.dropped != "" {
-		wantAllIn(t, p.gateway.said, "will lose "+c.dropped+". ", "did not restore "+c.dropped+":")
+		wantAllIn(t, p.gateway.said, "will lose "+c.dropped+". ")
+		if strings.HasPrefix(c.dropped, "lxc.") { // the task's log names no others
+			wantAllIn(t, p.gateway.said, "did not restore "+c.dropped+":")
+		}
 		for key := range strings.SplitSeq(c.dropped, ", ") {
 			delete(want, fmt.Sprintf("guest 300 %s=%s", key, c.backup[key]))
 		}

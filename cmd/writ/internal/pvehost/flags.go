@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -109,6 +110,7 @@ func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 		CAPEM:        authorities,
 		Fingerprints: f.fingerprints,
 		ForSigner:    forSigner,
+		Dial:         localenv.Dial,
 	}, nil)
 	return host, renamed(err, map[string]string{
 		"BaseURL": "--" + f.urlFlag, "TokenID": "--token-id", "Secret": "--token-secret-file", "CAPEM": "--ca-file",
