@@ -28,7 +28,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -142,12 +141,9 @@ func TestDocsCurlCommands(t *testing.T) {
 func TestReadmeCommands(t *testing.T) {
 	t.Parallel()
 	needTools(t, "bash", "curl")
-	text, walk := readmesWalk(t)
+	walk, outputs := readmesWalk(t)
 	walk = strings.ReplaceAll(walk, "127.0.0.1:7426", porttest.Free(t))
 	const theEnd = "kill %1 %2"
-	for _, row := range regexp.MustCompile("(?m)\\| `(writ .*)` \\|$").FindAllStringSubmatch(text, -1) {
-		walk += row[1] + "\n" // from the table below the walk
-	}
 
 	dir := t.TempDir()
 	shell := exec.CommandContext(t.Context(), "bash", "-e")
@@ -173,24 +169,12 @@ func TestReadmeCommands(t *testing.T) {
 	if lines.Text() != done {
 		t.Fatalf("a command has failed:\n%s", said.String())
 	}
-	rest := said.String()
-	for _, promised := range []string{"succeeded", "already-applied", "requested", "kept", "SOUND"} {
-		_, after, found := strings.Cut(rest, "\n"+promised+": ")
-		if !found {
-			t.Fatalf("got\n%s\nwant %q next", said.String(), promised)
+	for i, printed := range strings.Split(said.String(), endOfStep+"\n")[:len(outputs)] {
+		if !shortenedForm(outputs[i]).MatchString(printed) {
+			t.Errorf("step %d prints\n%s\nand the README shows\n%s", i+1, printed, outputs[i])
 		}
-		rest = after
 	}
-	if got, want := eventsIn(said.String()), eventsIn(text); len(want) == 0 || !slices.Equal(got, want) {
-		t.Errorf("the walk prints the events %q, and the README shows %q", got, want)
-	}
-	if !regexp.MustCompile(`qemu 100.* waiting `).MatchString(said.String()) {
-		t.Errorf("got\n%s\nwant the guest listed in the recycle bin", said.String())
-	}
-	if strings.Contains(said.String(), request.NoBinLabel) {
-		t.Errorf("the README promises undo, but its walk prints\n%s", said.String())
-	}
-	checkStoppedOnce(t, filepath.Join(dir, "sim"))
+	checkDestroyedOnce(t, filepath.Join(dir, "sim"))
 
 	if _, err := io.WriteString(in, theEnd+"\nwait\n"); err != nil {
 		t.Fatal(err)
@@ -204,56 +188,65 @@ func TestReadmeCommands(t *testing.T) {
 	}
 }
 
-// eventsIn returns the revisions and types in the output of writ events tail.
-func eventsIn(text string) (events []string) {
-	for _, m := range regexp.MustCompile(` op-\w+… +(\d+) +(Op\w+) `).FindAllStringSubmatch(text, -1) {
-		events = append(events, m[1]+" "+m[2])
+// shortenedForm matches an output that has some lines, in this order. An ellipsis stands for any part of a line.
+func shortenedForm(shown string) *regexp.Regexp {
+	var lines []string
+	for line := range strings.Lines(shown) {
+		words := strings.Fields(regexp.QuoteMeta(line))
+		lines = append(lines, "^ *"+strings.ReplaceAll(strings.Join(words, " +"), "…", ".*")+"$")
 	}
-	return events
+	return regexp.MustCompile("(?m)" + strings.Join(lines, "(?s:.*)"))
 }
 
-// readmesWalk returns the README, and the commands of its walk. They have to work where people
-// paste them: zsh, unless told otherwise, takes a comment for arguments.
-func readmesWalk(t *testing.T) (readme, walk string) {
+const endOfStep = "the step is done"
+
+// readmesWalk returns the commands of the README's walk, and the output that it shows for each step. The commands have to work where
+// people paste them: zsh, unless told otherwise, takes a comment for arguments.
+func readmesWalk(t *testing.T) (walk string, outputs []string) {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(repository, "README.md"))
-	must(t, err)
-	_, after, _ := strings.Cut(string(data), "\n## Walk through it\n")
-	_, after, _ = strings.Cut(after, "\n```\n")
-	walk, _, ok := strings.Cut(after, "```\n")
-	if !ok || !strings.HasPrefix(walk, "writ pvesim") {
-		t.Fatalf("the README's walk begins with %.60q, want a simulated cluster", walk)
+	_, section, _ := strings.Cut(read(t, filepath.Join(repository, "README.md")), "\n## Walk through it\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	var commands strings.Builder
+	for _, step := range regexp.MustCompile("(?s)```\n(.*?)```\n\n```text\n(.*?)```").FindAllStringSubmatch(section, -1) {
+		commands.WriteString(step[1] + "echo " + endOfStep + "\n")
+		outputs = append(outputs, step[2])
 	}
+	walk = commands.String()
+	if len(outputs) == 0 || strings.Count(section, "```") != 4*len(outputs) {
+		t.Fatal("each step of the README's walk must be followed by its output")
+	}
+
 	for line := range strings.Lines(walk) {
 		if strings.Contains(line, "#") || len(line) > 80 {
 			t.Errorf("%q: want no comment, and 80 columns at most", line)
 		}
 	}
-	return string(data), walk
+	return walk, outputs
 }
 
-// checkStoppedOnce asks the cluster of a folder what really happened there.
-func checkStoppedOnce(t *testing.T, dir string) {
+// checkDestroyedOnce asks the cluster of a folder what really happened there.
+func checkDestroyedOnce(t *testing.T, dir string) {
 	t.Helper()
 	c, err := config.Load(filepath.Join(dir, simcluster.ConfigName), nil)
 	must(t, err)
 	client := new(http.Client)
-	if n := guestsOf(t, client, c.Host.Proxmox.URL); n != 3 {
-		t.Errorf("%d guests are left, want all 3", n)
+	if n := guestsOf(t, client, c.Host.Proxmox.URL); n != 2 {
+		t.Errorf("%d guests are left, want 2 of 3", n)
 	}
 	resp, err := client.Get(c.Host.Proxmox.URL + "/sim/effects") //nolint:noctx // the server ends with the test
 	must(t, err)
 	defer resp.Body.Close()
 	var effects []cluster.Effect
 	must(t, json.NewDecoder(resp.Body).Decode(&effects))
-	stopped := 0
+	destroyed := 0
 	for _, e := range effects {
-		if e.Kind == cluster.GuestStopped {
-			stopped++
+		if e.Kind == cluster.GuestDestroyed {
+			destroyed++
 		}
 	}
-	if stopped != 1 {
-		t.Errorf("got %d stops, want one: %+v", stopped, effects)
+	if destroyed != 1 {
+		t.Errorf("got %d destroys, want one: %+v", destroyed, effects)
 	}
 }
 
