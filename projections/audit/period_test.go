@@ -393,11 +393,43 @@ func TestReportSaysHowFarSealsCoverThePeriod(t *testing.T) {
 	}
 }
 
+func TestReportDoesNotVouchForTimeBeforeRecord(t *testing.T) {
+	r := newRecord(t)
+	r.policy("100-199")
+	end := r.tick()
+	r.now = r.now.Add(24 * time.Hour)
+	r.seal()
+	last := r.seal()
+	first := handIn(t, r.memory, period.Scope{}).First
+
+	for _, c := range []struct {
+		scope  period.Scope
+		known  bool
+		covers string
+	}{
+		{period.Scope{Until: end}, true, "covers the whole period"},
+		{period.Scope{From: first, Until: end}, true, "covers the whole period"},
+		{period.Scope{From: first.Add(-time.Hour), Until: end}, false, "only covers the period from"},
+		{period.Scope{From: first.Add(-time.Hour), Until: first}, false, "covers no part"},
+		{period.Scope{Until: first}, false, "covers no part"},
+	} {
+		h := handIn(t, r.memory, c.scope, last)
+		h.says(t, c.covers)
+
+		warns := strings.Contains(h.text, "only begins on "+first.UTC().Format("2 January 2006, 15:04"))
+		if h.Sealed() != c.known || warns == c.known {
+			t.Errorf("%s: sealed: %t, names the record's beginning: %t", c.scope.Period(), h.Sealed(), warns)
+		}
+	}
+}
+
 // The unreadable seal may be the newest one, which would reveal a shortened record.
 func TestReportWithAnUnreadableSealDoesNotClaimThePeriod(t *testing.T) {
 	r := newRecord(t)
 	r.policy("100-199")
-	scope := period.Scope{Until: r.now.Add(-24 * time.Hour)}
+	scope := period.Scope{Until: r.tick()}
+	r.now = r.now.Add(24 * time.Hour)
+	r.seal()
 	noChanges := func(context.Context, io.Writer) error { return nil }
 	seals := []seal.Seal{r.seal()}
 	for unreadable, want := range []bool{true, false} {
@@ -415,8 +447,10 @@ func TestReportWithAnUnreadableSealDoesNotClaimThePeriod(t *testing.T) {
 // An administrator can delete the ledger. The new one then sends matching seals to the same mailbox.
 func TestReportOfAReplacedLedgerDoesNotClaimThePeriod(t *testing.T) {
 	r := newRecord(t)
-	lastQuarter := period.Scope{Until: r.now.Add(-24 * time.Hour)}
 	r.policy("100-199")
+	lastQuarter := period.Scope{Until: r.tick()}
+	r.now = r.now.Add(24 * time.Hour)
+	r.seal()
 	h := handIn(t, r.memory, lastQuarter, seal.Seal{Ledger: "0000000000000000", Events: 18234}, r.seal())
 	if h.Sealed() || strings.Contains(h.text, "covers the whole period") {
 		t.Errorf("got %q, want no claim about the period", h.Coverage())

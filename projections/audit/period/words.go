@@ -103,8 +103,30 @@ func (s Scope) Period() string {
 	return from + " to " + until
 }
 
+// BeginsBeforeRecord reports whether a part of the period, or all of it, is older than the record's first event.
+func (r *Report) BeginsBeforeRecord() bool {
+	return r.endsBeforeRecord() || (!r.From.IsZero() && r.From.Before(r.First))
+}
+
+func (r *Report) endsBeforeRecord() bool { return r.First.IsZero() || !r.before(r.First) }
+
+// Unrecorded says which part of the period is older than the record. It is empty if none is.
+func (r *Report) Unrecorded() string {
+	switch {
+	case r.First.IsZero():
+		return "The record is empty, so this report knows nothing about the period."
+	case r.endsBeforeRecord():
+		return fmt.Sprintf("The record only begins on %s UTC, so this report knows nothing about the period.", when(r.First))
+	case r.BeginsBeforeRecord():
+		return fmt.Sprintf("The record only begins on %s UTC, so this report knows nothing about the time before.", when(r.First))
+	}
+	return ""
+}
+
 // Sealed reports whether all of the auditor's seals match, and cover the whole period.
-func (r *Report) Sealed() bool {
+func (r *Report) Sealed() bool { return r.sealedToEnd() && !r.BeginsBeforeRecord() }
+
+func (r *Report) sealedToEnd() bool {
 	s := r.Audit.Seals
 	if !allMatch(s) || r.unsealed() > 0 {
 		return false
@@ -137,6 +159,10 @@ func (r *Report) Coverage() string {
 	switch n := r.unsealed(); {
 	case r.Sealed():
 		return text + " That covers the whole period."
+	case r.endsBeforeRecord():
+		return text + " That covers no part of the period."
+	case r.sealedToEnd():
+		return text + fmt.Sprintf(" That only covers the period from %s on.", when(r.First))
 	case n > 0:
 		return text + fmt.Sprintf(" No seal covers the rest of the period, or %d of the operations.", n)
 	}

@@ -74,6 +74,8 @@ type reportSummary struct {
 	Waiting int `json:"waiting"`
 	// Alarms counts as writ audit verify does, so it includes destroys outside writ.
 	Alarms int `json:"alarms"`
+	// KnownFrom is when the record begins. It is omitted unless the period begins earlier.
+	KnownFrom time.Time `json:"known_from,omitzero"`
 }
 
 func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
@@ -116,6 +118,9 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		Waiting:          len(r.Waiting),
 		Alarms:           r.Alarms(),
 	}
+	if r.BeginsBeforeRecord() {
+		s.KnownFrom = r.First.UTC()
+	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++
 	}
@@ -124,6 +129,9 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 			fmt.Fprintln(w, worst)
 		}
 		fmt.Fprintln(w, r.Headline())
+		if unrecorded := r.Unrecorded(); unrecorded != "" {
+			fmt.Fprintln(w, unrecorded)
+		}
 		if caveat := r.Caveat(); caveat != "" {
 			fmt.Fprintln(w, caveat)
 		}
