@@ -111,7 +111,7 @@ type listedGuest struct {
 
 	first, last time.Time // when it was listed
 	missedPolls int       // since then
-	moved       bool      // since then, perhaps to another cluster
+	mayBeGone   bool      // a task since then would explain its absence: a migration or a failed restore
 }
 
 // New returns a watcher.
@@ -262,7 +262,7 @@ func (w *Watcher) checkTask(ctx context.Context, t Task) error {
 	switch {
 	case t.Moves:
 		if before != nil && t.Failed == "" {
-			before.moved = true
+			before.mayBeGone = true
 		}
 		return nil
 	case t.Restores && (before == nil || !before.first.Add(clocksApart).Before(t.Began)):
@@ -275,6 +275,12 @@ func (w *Watcher) checkTask(ctx context.Context, t Task) error {
 	}
 	if err := w.report(ctx, t, name); err != nil {
 		return err
+	}
+
+	if t.Restores {
+		// The guest keeps its age, or the next restore would seem to create it. A failed restore may have removed it.
+		before.mayBeGone = t.Failed != ""
+		return nil
 	}
 	delete(w.guests, vmid) // if it is still there, the next list has it again
 	return nil
@@ -302,14 +308,14 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 		before.Guest = g
 		before.last = now
 		before.missedPolls = 0
-		before.moved = false
+		before.mayBeGone = false
 	}
 	lookups := 0
 	for vmid, g := range w.guests {
 		if g.last.Equal(now) {
 			continue
 		}
-		if g.moved {
+		if g.mayBeGone {
 			delete(w.guests, vmid)
 			continue
 		}
@@ -367,7 +373,7 @@ func (w *Watcher) save(ctx context.Context) error {
 	e := &TasksRead{Header: w.header(), Nodes: w.marks, Guests: make(map[string]map[op.GuestType][]int), Missed: w.missed}
 	for _, vmid := range slices.Sorted(maps.Keys(w.guests)) {
 		g := w.guests[vmid]
-		if g.moved {
+		if g.mayBeGone {
 			continue
 		}
 		if e.Guests[g.Node] == nil {

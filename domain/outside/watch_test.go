@@ -283,6 +283,37 @@ func TestRestoredGuestReplacesNothing(t *testing.T) {
 	})
 }
 
+func TestRestoreRightAfterAnotherRaisesAlarm(t *testing.T) {
+	for _, failed := range []string{"", "no space left"} {
+		for _, pause := range []time.Duration{time.Second, 40 * time.Second} {
+			in(t, func(w *world) {
+				const first = 10*time.Minute + time.Second
+				w.after(first, func() {
+					upid := w.ends("pve1", outside.Task{User: "writ@pve!w-1", Target: guest(100), Restores: true, Failed: failed})
+					w.own[upid] = true
+				})
+				w.after(first+pause, func() { w.ends("pve1", outside.Task{User: "root@pam", Target: guest(100), Restores: true}) })
+
+				w.watches(time.Hour)
+				w.wants("web-1 (qemu 100, node pve1) was replaced by a backup")
+			})
+		}
+	}
+}
+
+func TestGuestThatOwnRestoreLostIsNotMissed(t *testing.T) {
+	in(t, func(w *world) {
+		w.after(10*time.Minute+time.Second, func() {
+			delete(w.guests, 100)
+			upid := w.ends("pve1", outside.Task{User: "writ@pve!w-1", Target: guest(100), Restores: true, Failed: "no space left"})
+			w.own[upid] = true
+		})
+
+		w.watches(time.Hour)
+		w.wants()
+	})
+}
+
 // If a clone or restore fails, the host removes the new guest again.
 func TestFailedCreationDestroysNothing(t *testing.T) {
 	in(t, func(w *world) {
