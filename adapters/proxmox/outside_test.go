@@ -169,6 +169,26 @@ func TestDeletingAMissingVolumeLosesNothing(t *testing.T) {
 	}
 }
 
+func TestDeletionThatBackupServerRefusesLosesNothing(t *testing.T) {
+	for text, losses := range map[string]int{
+		`cannot remove protected snapshot`:                                                              0,
+		`permission check failed - missing Datastore.Modify|Datastore.Prune`:                            0,
+		`unable to open snapshot directory "/a/vm/300" for locking - ENOENT: No such file or directory`: 0,
+		`unable to acquire lock on snapshot directory "/a/vm/300" - possibly running or in use`:         0,
+		`datastore 'a' is in read-only maintenance mode: `:                                              0,
+		`connection reset`: 1,
+	} {
+		r := proxmoxtest.NewAttemptRig(t)
+		r.Sim.AddStorage(pvesim.Storage{ID: "st", Type: "pbs", Content: []string{"backup"}})
+		r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "imgdel", Text: "proxmox-backup-client failed: Error: " + text})
+
+		r.AsRoot("DELETE", "/nodes/pve1/storage/st/content/st:backup/vm/300/2026-01-02T03:04:05Z")
+		if lost := lostVolumes(t, r, "pve1"); len(lost) != losses {
+			t.Errorf("%s: got %q, want %d losses", text, lost, losses)
+		}
+	}
+}
+
 // The logs on ZFS are all the same.
 func TestDeletingAMissingDatasetLosesNothing(t *testing.T) {
 	const volid = "st:vm-107-disk-7"

@@ -16,10 +16,9 @@ var (
 	removedVolume = regexp.MustCompile(`^Removed volume '([^'\n]+)'$`)
 	// noSuchFile is a line of that log (pve-storage Plugin.pm#free_image).
 	noSuchFile = regexp.MustCompile(`^disk image '[^'\n]+' does not exist$`)
-	// noSuchVolume are the errors of storages that refuse to delete a missing volume: thick LVM, backup servers, Ceph and btrfs.
+	// noSuchVolume are the errors of storages that refuse to delete a missing volume: thick LVM, Ceph and btrfs.
 	noSuchVolume = api.WholeTexts(
 		`lvremove '[^'\n]+' error: +Failed to find logical volume "[^"\n]+"`,
-		`proxmox-backup-client failed: Error: snapshot (?:\S+ )?does not exist\.?`,
 		`rbd error: rbd: error opening image \S+: \(2\) No such file or directory`,
 		`command 'btrfs subvolume delete -- \S+' failed: ERROR: Could not statfs: No such file or directory`,
 	)
@@ -30,8 +29,9 @@ var (
 // there is one. If the host can't be asked whether a deletion was harmless, it counts as a loss.
 func (h *Host) deletedVolume(ctx context.Context, u api.UPID, status string) (string, error) {
 	owner, storage, owned := strings.Cut(u.ID, "@")
+	refused := api.MatchAny(noSuchVolume, status) || api.MatchAny(inventory.RefusedDeletions(), status)
 	// Without an id, the task overwrites what another task has deleted.
-	if u.ID == "" || api.MatchAny(noSuchVolume, status) {
+	if u.ID == "" || refused {
 		return "", nil
 	}
 	lines, _ := h.TaskLog(ctx, u.String())

@@ -29,9 +29,10 @@ func wipeDriver() *Driver {
 			setBool(query, "cleanup-disks", in.Params.CleanupDisks)
 			return op.Request{Method: http.MethodDelete, Path: poolPath(seen.Node, *in.Target.Pool), Query: query.Encode()}
 		},
-		// pve-storage API2/Disks/LVMThin.pm#delete, Diskmanage.pm#locked_disk_action
+		// pve-storage API2/Disks/LVMThin.pm#delete, Directory.pm#delete, Diskmanage.pm#locked_disk_action
 		NoEffect: api.WholeTexts(
 			`no such thin pool [^\n]+`,
+			`command 'systemctl stop [^\n]+\.mount[^\n]* failed: exit code \d+`, // the mount is busy
 			`can't lock file '/run/lock/pve-diskmanage\.lck' - got timeout`,
 		),
 		Recheck: samePool,

@@ -35,7 +35,7 @@ func volumeDriver(class op.Class) *Driver {
 				`unable to parse [a-z]+ volume name '[^'\n]*'`,
 				`storage '`+regexp.QuoteMeta(t.Target.Storage())+`' does not exist`)
 		},
-		NoEffect: volumeTaskTexts,
+		NoEffect: slices.Concat(volumeTaskTexts, inventory.RefusedDeletions()),
 		Recheck:  sameVolume,
 		Probe:    probeVolume,
 	}

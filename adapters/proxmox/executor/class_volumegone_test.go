@@ -134,7 +134,8 @@ func TestVolumeMoved(t *testing.T) {
 					Found: true, Node: "pve1", Volume: &op.VolumeSeen{ID: volid, Size: 1 << 30, Content: "images", VMID: 107},
 				},
 			}
-			own := strings.ReplaceAll(c.tasks, "107@local-lvm", "107@"+c.storage)
+			listed := strings.Replace(c.tasks, own, strings.Replace(own, "OK", c.ended, 1), 1)
+			own := strings.ReplaceAll(listed, "107@local-lvm", "107@"+c.storage)
 			other := `[{"volid":"local-lvm:vm-200-disk-1","content":"images","size":1073741824,"vmid":200},{"volid":"local-lvm:vm-200-disk-0","content":"images","size":2147483648,"vmid":200}]`
 			r := proxmoxtest.NewRawHost(t).
 				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=107", proxmoxtest.Data("[]")).

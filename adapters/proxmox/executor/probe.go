@@ -54,6 +54,9 @@ func (p *Probe) run(ctx context.Context) (host.Finding, error) {
 		f, err = p.checkDuplicates(ctx, f)
 		f.NeverStarted = p.neverStarted != "" && f.Evidence.Effect == op.EffectNone
 	}
+	if err == nil {
+		f, err = p.checkLaterTasks(ctx, f)
+	}
 	if err == nil && f.Evidence.Effect == op.EffectDone && !p.identitySurvives() {
 		err = p.noteProvenByTime(ctx, &f)
 	}
