@@ -10,7 +10,8 @@
 // password, and everybody on a machine can read the arguments of its programs.
 //
 // Each event is delivered at least once: the checkpoint is stored after the
-// event was handled, so an event whose handling was cut off comes again.
+// event was handled, so an event whose handling was cut off comes again. After
+// a restore of the ledger, all events may come again.
 package main
 
 import (
@@ -71,11 +72,11 @@ func follow(ctx context.Context, url string, wanted selection, c checkpoint) err
 	}
 	conf.Logger = esdb.NoopLogging()
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
-		from, err := c.load()
+		last, err := c.load()
 		if err != nil {
 			return err
 		}
-		came, err := subscribe(ctx, conf, wanted, from, c)
+		came, err := subscribe(ctx, conf, wanted, last, c)
 		if final(err) {
 			return err
 		}
@@ -102,13 +103,19 @@ func follow(ctx context.Context, url string, wanted selection, c checkpoint) err
 // Each try has a client of its own: a client of version 4.2.0 whose tries to
 // connect have all failed stays dead, and answers ConnectionClosed for ever.
 func subscribe(
-	ctx context.Context, conf *esdb.Configuration, wanted selection, from esdb.AllPosition, c checkpoint,
+	ctx context.Context, conf *esdb.Configuration, wanted selection, last *lastEvent, c checkpoint,
 ) (came bool, err error) {
 	client, err := esdb.NewClient(conf)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = client.Close() }()
+
+	from, err := c.resume(ctx, client, last)
+	if err != nil {
+		return false, err
+	}
+
 	s, err := client.SubscribeToAll(ctx, esdb.SubscribeToAllOptions{
 		From:   from, // exclusive: the first event comes after it
 		Filter: wanted.filter,
@@ -123,16 +130,14 @@ func subscribe(
 		case m.EventAppeared != nil:
 			e := m.EventAppeared.OriginalEvent()
 			if !wanted.has(e) {
-				break // the next checkpoint passes it
+				break
 			}
 			if err := handle(ctx, client, e); err != nil {
 				return came, err
 			}
-			err = c.store(e.Position)
+			err = c.store(e)
 		case m.CheckPointReached != nil:
-			// Nothing up to here passed the filter: next time it need not be
-			// searched again.
-			err = c.store(*m.CheckPointReached)
+			// Don't store this position. It has no id, so a restore would go unnoticed.
 		case m.CaughtUp != nil:
 			fmt.Println("caught up")
 		case m.FellBehind != nil:

@@ -11,8 +11,9 @@
 // password, and everybody on a machine can read the arguments of its programs.
 //
 // Each event is delivered at least once: the checkpoint is stored after the
-// event was handled, so an event whose handling was cut off comes again.
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
+// event was handled, so an event whose handling was cut off comes again. After
+// a restore of the ledger, all events may come again.
+import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { AccessDeniedError, BACKWARDS, KurrentDBClient, START, excludeSystemEvents, streamNameFilter } from "@kurrent/kurrentdb-client";
@@ -35,8 +36,8 @@ if (nonce !== undefined && !/^[0-9a-f]{32,}$/.test(nonce)) {
 
 // A request's events are in several streams, and servers can't filter by content.
 // So the server sends all events, and wanted() picks those of the request.
-function filter(options) {
-  return nonce ? excludeSystemEvents(options) : streamNameFilter({ prefixes: prefixes.split(","), ...options });
+function filter() {
+  return nonce ? excludeSystemEvents() : streamNameFilter({ prefixes: prefixes.split(",") });
 }
 
 function wanted({ data, metadata }) {
@@ -46,20 +47,74 @@ function wanted({ data, metadata }) {
 const stop = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => stop.abort());
 
-// A position means something in one store alone, so each store needs a
-// checkpoint file of its own.
+/** @typedef {{commit: bigint, prepare: bigint}} Position */
+/** @typedef {{position: Position, id?: string}} LastEvent Older files have no id. */
+
+/**
+ * load returns the last event that was handled. A position alone isn't enough:
+ * after a restore, or in another store, it belongs to another event.
+ * @returns {LastEvent | undefined}
+ */
 function load() {
-  if (!existsSync(file)) return START;
-  const [, commit, prepare] = readFileSync(file, "utf8").match(/^(\d+)\/(\d+)\n$/) ?? [];
+  if (!existsSync(file)) return undefined;
+  const [, commit, prepare, id] = readFileSync(file, "utf8").match(/^(\d+)\/(\d+)\n(?:(\S+)\n)?$/) ?? [];
   if (!commit) throw new Error(`checkpoint ${file}: no position in it`);
-  return { commit: BigInt(commit), prepare: BigInt(prepare) };
+  return { position: { commit: BigInt(commit), prepare: BigInt(prepare) }, id };
 }
 
-// store puts a position in the place of the one before, whole or not at all.
-function store({ commit, prepare }) {
+/**
+ * resume returns where to subscribe: after the last event if this ledger has it
+ * at the same position, and otherwise at the start.
+ * @param {LastEvent | undefined} last
+ */
+async function resume(last) {
+  if (!last) return START;
+
+  const found = await eventAt(last.position);
+  if (found && !last.id) {
+    console.error(`checkpoint ${file} has no event id yet: delete it if the ledger was restored or replaced`);
+    return last.position;
+  }
+  if (found && found.id === last.id) return last.position;
+
+  console.error("starting again from the beginning: this ledger doesn't have the checkpoint's event at its position");
+  rmSync(file);
+  return START;
+}
+
+/**
+ * eventAt returns the event at a position, if there is one.
+ *
+ * A database rejects a position at which no event begins, with an error that
+ * looks like an outage. So if it serves its first event, and then fails at the
+ * position again, there is none. A wrong guess only repeats events.
+ * @param {Position} position
+ */
+async function eventAt(position) {
+  try {
+    return await readOne(position);
+  } catch {
+    await readOne(START);
+    return readOne(position).catch(() => undefined);
+  }
+}
+
+/**
+ * readOne returns the first event from a position on, or nothing at the ledger's end.
+ * @param {Position | typeof START} fromPosition
+ */
+async function readOne(fromPosition) {
+  for await (const { event } of client.readAll({ fromPosition, maxCount: 1 })) return event;
+}
+
+/**
+ * store replaces the last event atomically.
+ * @param {LastEvent} event
+ */
+function store({ position: { commit, prepare }, id }) {
   const f = openSync(`${file}.new`, "w", 0o600);
   try {
-    writeSync(f, `${commit}/${prepare}\n`);
+    writeSync(f, `${commit}/${prepare}\n${id}\n`);
     fsyncSync(f);
   } finally {
     closeSync(f);
@@ -99,12 +154,8 @@ async function describeDestroy({ type, data, streamId, revision }) {
 async function subscribe(client, fromPosition, came) {
   const subscription = client.subscribeToAll({
     fromPosition, // exclusive: what comes is behind it
-    filter: filter({
-      // The client tells of a checkpoint as soon as it arrives, before the events
-      // that came earlier were handled. Storing it right there would skip them
-      // after a crash, so it is queued behind them.
-      checkpointReached: (s, checkpoint) => void s.push({ checkpoint }),
-    }),
+    // Don't store the positions of checkpointReached. They have no id, so a restore would go unnoticed.
+    filter: filter(),
   });
   subscription.on("caughtUp", () => subscription.push({ told: "caught up" }));
   subscription.on("fellBehind", () => subscription.push({ told: "fell behind" }));
@@ -115,13 +166,11 @@ async function subscribe(client, fromPosition, came) {
     for await (const m of subscription) {
       if (m.told) {
         console.log(m.told);
-      } else if (m.checkpoint) {
-        store(m.checkpoint); // nothing up to here passed the filter: need not be searched again
       } else {
         const event = m.link ?? m.event;
         if (wanted(event)) {
           await handle(event, event.position);
-          store(event.position);
+          store(event);
         }
       }
       came();
@@ -133,9 +182,11 @@ async function subscribe(client, fromPosition, came) {
 
 const client = KurrentDBClient.connectionString(process.env.SUBSCRIBE_TO ?? "");
 for (let pause = minPause; !stop.signal.aborted; pause = Math.min(2 * pause, maxPause)) {
-  const from = load();
+  const last = load();
   let dropped = new Error("the server ended the subscription");
   try {
+    const from = await resume(last);
+    if (stop.signal.aborted) break;
     await subscribe(client, from, () => (pause = minPause));
   } catch (err) {
     dropped = err;
