@@ -83,6 +83,9 @@ func merge(all []Notice) Notice {
 		}
 		n.Title += " " + w
 	}
+	if n.isOld {
+		n.Title = "Since " + Time(n.At) + ": " + n.Title
+	}
 	if len(all) > maxListed {
 		lines = append(lines, fmt.Sprintf("… and %d more", len(all)-maxListed))
 	}
@@ -200,6 +203,6 @@ func (d *delivery) needs(n *Notice) bool {
 		return false
 	}
 	// This depends on what was sent, not on what should have been: a request that is approved within seconds has no notice.
-	isRepeat := n.repeats != "" && !d.to.Program && d.done[plainID(n.repeats)]
-	return !isRepeat && d.to.wants(*n)
+	wasRead := func(id string) bool { return id != "" && !d.to.Program && d.done[plainID(id)] }
+	return wasRead(n.answers) || (!wasRead(n.repeats) && d.to.wants(*n))
 }

@@ -78,7 +78,7 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 	}
 	d.Class, d.Target = h.Class, h.Target
 	n := &Notice{
-		ID: "op-" + h.OpID + "-ended", At: h.At, Nonce: h.Nonce,
+		ID: "op-" + h.OpID + "-ended", At: h.At, Nonce: h.Nonce, answers: unresolvedID(h.OpID),
 		Details: map[string]string{"op": h.OpID, "request": h.Nonce.Short(), "class": string(h.Class), "target": h.Target.String()},
 		view:    "op/" + string(h.Nonce),
 	}
@@ -150,13 +150,15 @@ func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, s
 		title = outcomeText(d, "may have been")
 	}
 	return Notice{
-		ID: "op-" + opID + "-unresolved", Kind: OpUnresolved, At: since, Nonce: n,
+		ID: unresolvedID(opID), Kind: OpUnresolved, At: since, Nonce: n,
 		Title:   title,
 		Text:    text.Capitalize(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + shortNonce(n),
 		Details: map[string]string{"op": opID, "request": n.Short()},
 		view:    "op/" + string(n), people: append([]string{}, resolvers...),
 	}
 }
+
+func unresolvedID(opID string) string { return "op-" + opID + "-unresolved" }
 
 func clockTime(t time.Time) string { return t.UTC().Format("2 January 15:04 UTC") }
 

@@ -72,6 +72,10 @@ type Notice struct {
 	repeats string
 	// failedBefore: the previous attempt of its op failed in the same way, so only programs get it.
 	failedBefore bool
+	// answers is the id of a notice that left the outcome open. People who got that one always get this one.
+	answers string
+	// isOld: its title begins with the time of its event.
+	isOld bool
 	// ofWait: it describes the present state of a waiting guest, so it is wrong once the guest has left.
 	ofWait bool
 	// isPast: people can't approve its request any more.

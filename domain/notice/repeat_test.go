@@ -32,3 +32,16 @@ func TestOnlyFailureWithSameCauseIsQuiet(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedFailureWithEffectReachesPeople(t *testing.T) {
+	previous := op.Failed{Kind: op.KindInterrupted, Effect: op.EffectNone, Message: "no space left"}
+	for effect, want := range map[op.Effect]bool{op.EffectNone: false, op.EffectPartial: true, op.EffectUnknown: true} {
+		failure := previous
+		failure.Effect = effect
+
+		n := AfterFailure(&Notice{Kind: OpFailed}, &failure, &previous)
+		if got := (Recipient{}).wants(*n); got != want {
+			t.Errorf("effect %s: people get the notice: %t, want %t", effect, got, want)
+		}
+	}
+}

@@ -67,6 +67,8 @@ type Config struct {
 	Streams eventstore.Filter
 	// Now returns notices of the present state. Each is sent once.
 	Now func(ctx context.Context) []Notice
+	// Started is when the service started. Notices of earlier events say when they happened. Optional.
+	Started time.Time
 	// Tracker says when the cause of an alarm is gone. If it is nil, no all-clears are sent.
 	Tracker  *attention.Tracker
 	Clock    journal.Clock
@@ -283,7 +285,7 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 	d.reading = &i.at
 	defer func() { d.reading = nil }()
 	if i.event != nil {
-		if err := d.sendOrHold(ctx, func(ctx context.Context) (*Notice, error) { return d.noticeOf(ctx, *i.event) }); err != nil {
+		if err := d.sendOrHold(ctx, func(ctx context.Context) (*Notice, error) { return d.datedNoticeOf(ctx, *i.event) }); err != nil {
 			return err
 		}
 		d.unsaved++

@@ -46,8 +46,8 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 	observer := &notice.Delays{Observer: s.metrics.Notices(names)}
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: collectors{s}.endOfLedger,
-		Streams: feed.NoticeStreams(),
-		Make:    s.feed().NoticeOf, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
+		Streams: feed.NoticeStreams(), Started: clock.System{}.Now(),
+		Make: s.feed().NoticeOf, Now: n.current, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 		Tracker: &s.watch.tracker, MakeStep: s.feed().StepOf, Status: s.Desk.Status, Bin: s.Desk.UpdateAndListBin,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
