@@ -268,6 +268,10 @@ func itemOf(o *status.Op) OpItem {
 }
 
 func detailOf(o *status.Op) string {
+	if o.Outcome == status.Unknown && slices.Contains(status.InFlight(), o.State) {
+		return fmt.Sprintf("its outcome is unknown; see writ recovery show %.8s", string(o.Nonce))
+	}
+
 	switch o.State {
 	case status.Started:
 		return "claimed; nothing was sent to the host yet"

@@ -194,6 +194,8 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 			state, o.Detail = o.Status.Word(), o.Status.Why
 		case o.State == "failed":
 			state += ", effect " + o.Effect
+		case o.Outcome == "unknown":
+			state += ", outcome unknown"
 		}
 		when := console.ExactTime(o.Began)
 		if inFlight {
