@@ -58,7 +58,8 @@ func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	return why
 }
 
-// protected says what to do about a guest's protection. Removing that of the recycle bin would keep the guest.
+// protected says what to do about a guest's protection. Removing that of the recycle bin would keep the guest. Only the
+// ledger knows whether a guest is there: a backup that was made in the recycle bin has the same marks.
 func protected(in op.Intent, seen op.Observed) string {
 	if seen.InBin == "" || in.Target.Guest == nil {
 		return "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"
@@ -67,7 +68,8 @@ func protected(in op.Intent, seen op.Observed) string {
 	if in.Class == op.GuestDestroy {
 		advice = "keep it (writ keep %[1]s), or have it destroyed now (writ bin destroy %[1]s)"
 	}
-	return "the guest is in the recycle bin: " + fmt.Sprintf(advice, fmt.Sprintf("--%s %d", seen.Type, seen.VMID))
+	return "the guest is protected, and has the recycle bin's marks; if a restore or rollback brought them back, remove the protection; " +
+		"if writ bin lists the guest, " + fmt.Sprintf(advice, fmt.Sprintf("--%s %d", seen.Type, seen.VMID))
 }
 
 // obstacle returns how the target fails a condition, and what to do; empty if it meets it.

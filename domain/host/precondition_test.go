@@ -78,6 +78,11 @@ func TestObstacleNamesWaysOutOfRecycleBin(t *testing.T) {
 		if i := got.Index(op.FieldProtection); i < 0 || !strings.HasSuffix(got[i].Text, want) {
 			t.Errorf("%s: got %q, want %q", class, got, want)
 		}
+
+		// A guest from a backup that was made in the recycle bin looks the same.
+		if said := got.String(); strings.Contains(said, "is in the recycle bin") || !strings.Contains(said, "remove the protection") {
+			t.Errorf("%s: %q is wrong for a restored guest", class, said)
+		}
 	}
 }
 
