@@ -43,8 +43,9 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	seen, err := h.observe(ctx, in)
 	unsettled, half := errors.AsType[*inventory.UnsettledError](err)
 	if half {
-		seen = unsettled.Seen
-	} else if err != nil {
+		seen, err = h.withArchive(ctx, in, unsettled.Seen)
+	}
+	if err != nil {
 		return op.Plan{}, fmt.Errorf("plan: %w", err)
 	}
 	p.Target = in.Target.Clone()
@@ -78,6 +79,20 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	p.Unknown = append(p.Unknown, h.Signer.Hidden()...)
 	p.Sort()
 	return p, nil
+}
+
+// withArchive adds a restore's backup to a survey that has ended early. Otherwise the backup would seem to be missing.
+func (h *Host) withArchive(ctx context.Context, in op.Intent, seen op.Observed) (op.Observed, error) {
+	if in.Params.Archive == "" || seen.Archive != nil {
+		return seen, nil
+	}
+
+	archive, _, err := h.ReadVolumeAs(ctx, seen.Node, in.Params.Archive, inventory.ForRestore)
+	if err != nil {
+		return seen, fmt.Errorf("read the archive: %w", err)
+	}
+	seen.Archive = archive
+	return seen, nil
 }
 
 // The list of all rights answers several questions with one call, but it has a row for each guest in a pool. So it is only read for

@@ -23,6 +23,30 @@ const (
 	maxCachedObstacles = 1000
 )
 
+// fieldUnchecked marks the only result of a look that has failed.
+const fieldUnchecked = "unknown"
+
+// Unchecked returns what people must read in place of the result of [Desk.Obstacles] if that look has failed; otherwise nil.
+// Such a look is neither an obstacle nor an all-clear, because the launch reads the host again.
+func Unchecked(r Request, found op.Obstacles) *op.Warning {
+	i := found.Index(fieldUnchecked)
+	if i < 0 {
+		return nil
+	}
+
+	when := "as soon as people sign"
+	switch {
+	case r.Status != nil && !r.Status.LacksApprovals():
+		when = "all the same"
+	case r.Wait != nil && !r.AtOnce:
+		when += " and its wait is over"
+	}
+	return &op.Warning{
+		Title: "It is unknown whether anything is in the way",
+		Text:  fmt.Sprintf("It may run %s. At the moment, %s.", when, found[i].Text),
+	}
+}
+
 // A cachedObstacles holds the obstacles that were found last.
 type cachedObstacles struct {
 	until time.Time
@@ -30,7 +54,7 @@ type cachedObstacles struct {
 }
 
 // Obstacles returns what would prevent the op of a request if it were launched now, and what to do. Most obstacles are
-// temporary.
+// temporary. Pass the result to [Unchecked] before showing it.
 func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	began := d.cfg.Clock.Now()
 	d.mu.Lock()
@@ -82,11 +106,12 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	case d.slotsFor(doc.Class) <- struct{}{}:
 		defer func() { <-d.slotsFor(doc.Class) }()
 	case <-ctx.Done():
-		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: the service is busy with other looks at the host; try again")}
+		return op.Obstacles{op.Obstaclef(fieldUnchecked,
+			"the target can't be read: the service is busy with other looks at the host; try again")}
 	}
 	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
-		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: %v", err)}
+		return op.Obstacles{op.Obstaclef(fieldUnchecked, "the target can't be read: %v", err)}
 	}
 	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
 		found = found.Without(op.FieldClones)

@@ -68,6 +68,8 @@ type OpRequest struct {
 
 	Obstacles []string `json:"obstacles,omitempty" nullable:"false" doc:"What would stop the operation now, and what to do about it. Only returned for a single open request."`
 
+	Unchecked *ops.PlanWarning `json:"unchecked,omitempty" doc:"Set if the host couldn't be read, so the operation may run once people sign. Show it in place of obstacles, which then only holds the error."`
+
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. The request then takes no approvals."`
 
 	Approvals []Approval `json:"approvals" nullable:"false" doc:"The signatures that count."`
@@ -202,4 +204,19 @@ func (a *api) requestedOp(ctx context.Context, n op.Nonce) *RequestedOp {
 		return &RequestedOp{Answer: &body}
 	}
 	return &RequestedOp{Problem: ops.Refusal(ans)}
+}
+
+// KnownObstacles returns the obstacles that the host has shown. A failed read isn't one: see Unchecked.
+func (r *OpRequest) KnownObstacles() []string {
+	if r.Unchecked != nil {
+		return nil
+	}
+	return r.Obstacles
+}
+
+func (r *OpRequest) setObstacles(of request.Request, found op.Obstacles) {
+	r.Obstacles = found.Strings()
+	if warning := request.Unchecked(of, found); warning != nil {
+		r.Unchecked = new(ops.PlanWarning(*warning))
+	}
 }

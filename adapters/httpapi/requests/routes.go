@@ -348,7 +348,7 @@ func (a *api) getRequest(ctx context.Context, in *route.NonceInput) (*requestOut
 	}
 	v := a.showRequest(ctx, &r)
 	if r.State == request.StateOpen {
-		v.Obstacles = a.desk.Obstacles(ctx, r).Strings()
+		v.setObstacles(r, a.desk.Obstacles(ctx, r))
 		a.addObjections(ctx, &v, r)
 	}
 	return &requestOutput{Body: v}, nil

@@ -6,8 +6,8 @@ import { repeatNote } from '../repeat.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import {
-  addressWarnings, backupFact, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, openInHost, planWarnings,
-  pruneWarnings, upText,
+  addressWarnings, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, openInHost, planWarnings,
+  pruneWarnings, stateText, upText,
 } from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
@@ -15,6 +15,7 @@ import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
+import { knownObstacles, presentBackup, presentBackupWarning, presentGaps, readPlan, uncheckedWarning } from '../present.js';
 import { earlierDecisions, keeper, mayWithdraw, missingText, objections, requester, stayNote, rotationWarning } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
@@ -47,12 +48,15 @@ export async function show(place, [nonce], context) {
 
   // askHost adds what Proxmox VE says now. The page doesn't wait for it.
   async function askHost() {
-    const { target: { guest: wanted } = {}, class: cls, params } = order.signed ?? {};
-    if (!wanted || !session.scopes.includes('read')) return;
-    guest = await describe(get, wanted.vmid);
-    if (context.signal.aborted) return;
-    draw();
-    plan = await get(`/v1/plan?${new URLSearchParams({ class: cls, ...wanted, ...params })}`).catch(() => undefined);
+    const wanted = order.signed?.target.guest;
+    if (!wanted || !session.scopes.includes('read')) {
+      plan = null;
+    } else {
+      guest = await describe(get, wanted.vmid) ?? null;
+      if (context.signal.aborted) return;
+      draw();
+      plan = await readPlan(get, order.signed);
+    }
     if (!context.signal.aborted) draw();
   }
 
@@ -106,7 +110,7 @@ export async function show(place, [nonce], context) {
         open && [
           besides(request, guest, plan, me, deciding && inBin),
           fold(order.signed && detailsFrame(order, 'Also signed'), first && detailsFrame(first, 'Also signed, for the shutdown'),
-            background(request, guest, session)),
+            background(request, guest, plan, session)),
         ]),
       element('aside', { class: open && 'beside', key: 'aside' }, open ? decide() : nextForYou(next)));
   }
@@ -193,7 +197,7 @@ export async function show(place, [nonce], context) {
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {},
         element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval')),
-      why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)],
+      why && element('p', { key: 'why' }, why, command && [' Run: ', element('code', {}, command)],
         make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
       declines() ? answers(yes, state) : yes,
       said(!why && 'Your passkey’s prompt won’t show these details.'));
@@ -287,7 +291,7 @@ const waitsFor = ({ status, why }) =>
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
 function warnings(request, guest, fresh, signed) {
-  const { plan, obstacles = [] } = request;
+  const { plan } = request, obstacles = knownObstacles(request);
   return warningNote(request, [
     !signed && request.status?.blocked && { title: 'An approval won’t help', more: fullStop(request.status.why) },
     ...objections(request),
@@ -301,11 +305,12 @@ function warnings(request, guest, fresh, signed) {
         more: `If it ${signed ? 'runs' : 'is approved'} before that, ` +
           `nothing ${signed ? 'is done' : 'runs'} and it must be requested again.`,
       },
+    uncheckedWarning(request),
     usersWarning(request),
     ...earlierDecisions(request),
     !request.set_aside && guestState(request) === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),
-    backupWarning(fresh ?? plan),
+    presentBackupWarning(request, fresh),
     ...addressWarnings(plan),
     ...pruneWarnings(plan),
   ]);
@@ -333,13 +338,14 @@ function besides(request, guest, fresh, me, inBin) {
   const { plan } = request;
   const hasBackups = plan.target.guest && plan.class !== 'host-call'; // a call's plan lists none
   const warned = backupWarning(fresh ?? plan) && typeof backupOf(fresh ?? plan) === 'string'; // the warning has said it all
+  const snapshots = request.set_aside && (fresh ? snapshotsOf(fresh) : []);
   const day = !request.set_aside && comingDay(request);
   return element('section', { class: 'unsigned', key: 'besides' },
     element('h2', {}, missingApprovals(request) ? 'Not part of what you sign' : 'Not signed'),
     factList([
-      ['Backup', hasBackups && !warned && backupFact(fresh ?? plan)],
-      ['Guest', guestSummary(guest, request.set_aside && snapshotsOf(plan))],
-      ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
+      ['Backup', hasBackups && !warned && presentBackup(request, fresh)],
+      ['Guest', guest === null ? stateText('look', 'Unknown') : guestSummary(guest, snapshots)],
+      ['Not seen', presentGaps(request, fresh).map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
       ['Runs', day && [time(day, 'moment'), ' at the earliest']],
       ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
       ['Approvals', approvals(request, me)],
@@ -355,7 +361,7 @@ function besides(request, guest, fresh, me, inBin) {
 const snapshotsOf = plan => plan.takes_away.filter(i => i.kind === 'snapshot').map(i => i.name);
 
 // background shows the rest of what the service says.
-function background(request, guest, session) {
+function background(request, guest, fresh, session) {
   const { plan } = request;
   const remains = plan.remains.filter(i => !['backup', 'active-job', 'sdn-address'].includes(i.kind))
     .map(i => ({ snapshot: 'snapshot ', 'backup-job': 'backup job ' }[i.kind] ?? '') + i.name);
@@ -364,7 +370,7 @@ function background(request, guest, session) {
     factList([
       ['Requested', time(request.made_at, 'moment'), request.asked_by !== request.requested_by && `, through ${request.asked_by}`],
       ...guestFacts(guest).filter(([name]) => ['Traffic', 'Size'].includes(name)),
-      ['Snapshots', request.set_aside && listText(snapshotsOf(plan))],
+      [fresh ? 'Snapshots' : 'Snapshots when requested', request.set_aside && listText(snapshotsOf(fresh ?? plan))],
       ['Also lost', plan.takes_away.filter(i => i.kind === 'config' && i.note).map(i => capital(plain(i.note.replace(/^with /, ''))))],
       ['Stays', listText(remains)],
     ]),

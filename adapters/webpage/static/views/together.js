@@ -6,6 +6,7 @@ import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
 import { isAboutBackups } from '../phrases.js';
+import { knownObstacles, uncheckedWarning } from '../present.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
 import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js';
@@ -88,6 +89,7 @@ export async function show(place, [list], context) {
     const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
     const first = open.flatMap(({ request }) =>
       [...objections(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`));
+    const oldest = open.filter(o => ['guest-destroy', 'restore-overwrite'].includes(o.request.class)).map(o => o.request.made_at).sort()[0];
     const refused = all.find(({ order }) => order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));
@@ -113,6 +115,7 @@ export async function show(place, [list], context) {
             element('h2', { key: title }, title),
             element('p', { key: `${title} more` }, `Of ${listText(warned.filter(w => w.warning.title === title).map(warnedTarget))}.`),
           ]))),
+        oldest && element('p', { key: 'age' }, 'Backups weren’t checked again. The first of these requests was made ', time(oldest), '.'),
         addresses.length > 0 && element('section', { class: 'note look', key: 'addresses' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Other guests may lose their IP addresses'),
             addresses.map(text => element('p', { key: text }, text)))),
@@ -130,8 +133,8 @@ export async function show(place, [list], context) {
     return order.signed && element('section', { key: request.nonce }, orderFrame(order, { withDetails: true }),
       later && element('p', { key: 'runs' }, 'It runs ', time(day, 'on'), ' at the earliest.'),
       warningNote(request, [
-        ...(request.obstacles ?? []).map(o => obstacleOf(o, request)), usersWarning(request), ...earlierDecisions(request),
-        interruptionOf(request),
+        ...knownObstacles(request).map(o => obstacleOf(o, request)), uncheckedWarning(request), usersWarning(request),
+        ...earlierDecisions(request), interruptionOf(request),
         ...request.plan.unknown.filter(gap => !isAboutBackups(gap))
           .map(({ what, why }) => ({ more: `Not seen: ${what}: ${fullStop(why)}` })),
       ]));

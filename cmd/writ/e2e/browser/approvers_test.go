@@ -281,6 +281,7 @@ func (p *person) readsRequest(r requests.OpRequest) string {
 	p.until("shows the request", `() => document.querySelector('main').textContent.includes('writ requests show `+r.Nonce[:8]+`')`)
 	if r.Target.Guest != nil {
 		p.until("has read the plan", `() => performance.getEntriesByType('resource').some(e => e.name.includes('/v1/plan'))`)
+		p.until("shows the plan", `() => !/Looking…|, as of /.test(document.querySelector('main').textContent)`)
 	}
 	return get[string](p, `(() => {
 		for (const t of document.querySelectorAll('main time')) t.textContent = 'TIME';

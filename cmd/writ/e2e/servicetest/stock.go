@@ -32,6 +32,10 @@ func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 	if o.Now == nil {
 		behind = addClock(&o)
 	}
+	reads := new(readLog)
+	if o.OnRequest == nil {
+		o.OnRequest = reads.note
+	}
 	sim, err := pvesim.New(o)
 	sitetest.NoError(t, err)
 	t.Cleanup(sim.Close)
@@ -39,7 +43,7 @@ func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 		how.Addr = "127.0.0.1:0"
 	}
 	cluster := bubbletest.ServeCluster(t, sim, how)
-	w := &World{T: t, Sim: sim, Cluster: cluster, Host: cluster.URL, Behind: behind, dir: dir}
+	w := &World{T: t, Sim: sim, Cluster: cluster, Host: cluster.URL, Behind: behind, dir: dir, reads: reads}
 	sim.SetPassword("root@pam", RootPassword)
 	sitetest.NoError(t, os.WriteFile(w.Path(RootPasswordFile), []byte(RootPassword+"\n"), 0o600))
 	t.Cleanup(w.Stop)

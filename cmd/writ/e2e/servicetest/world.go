@@ -54,6 +54,7 @@ type World struct {
 	Away     atomic.Bool  // the collector of Collect refuses everything
 
 	dir    string
+	reads  *readLog
 	busy   chan struct{}          // is full while HostHandler serves a request; waiting for a mutex would stop the bubble's clock
 	before *func(r *http.Request) // see Intercept
 }

@@ -241,7 +241,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 		add(r.Obstacles...)
 		add(r.Why, r.OrderStatus().MissingApprovals)
 		out.Next = statusOf(r)
-		if len(r.Obstacles) > 0 {
+		if len(r.KnownObstacles()) > 0 {
 			out.Next += " The obstacles that are listed must be removed."
 		}
 	default:
@@ -301,8 +301,11 @@ func viewOf(r requests.OpRequest) requestView {
 		MaySign:   r.MaySign,
 		ExpiresAt: r.ExpiresAt,
 		After:     r.After,
-		Obstacles: texts(r.Obstacles),
+		Obstacles: texts(r.KnownObstacles()),
 		Untrusted: untrusted{Name: short(r.Name, maxName)},
+	}
+	if r.Unchecked != nil {
+		v.Status += " " + r.Unchecked.Title + "."
 	}
 	if warnings := pruneWarnings(&r); r.IsWaiting() && len(warnings) > 0 {
 		v.Status += " Tell people: " + strings.Join(texts(warnings), ". ") + "."

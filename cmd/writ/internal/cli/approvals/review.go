@@ -137,7 +137,7 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	fmt.Fprint(w, "\nThe service also says the following. No signature covers it:\n\n")
 	v.printBackups(w, plan, now)
 	if v.order.SetAside != "" && len(v.lost.TakesAway) > 0 {
-		fmt.Fprintf(w, "  in all    %s, as it is now\n", lostTotal(v.lost.TakesAway))
+		fmt.Fprintf(w, "  in all    %s, when it was requested\n", lostTotal(v.lost.TakesAway))
 	}
 	if others := v.otherLosses(plan); len(others) > 0 {
 		fmt.Fprintf(w, "  also lost %s\n", console.OneLine(strings.Join(others, "; ")))
@@ -166,7 +166,7 @@ func (v *review) printDetails(w io.Writer, now time.Time) {
 	plan := v.said.Plan.Op()
 	var unsigned strings.Builder
 	if v.order.SetAside != "" {
-		const title = "Taken away for good, as it is now (backups and snapshots can change that while the guest waits):"
+		const title = "Taken away for good, as of the request (backups and snapshots can change that while the guest waits):"
 		writfile.PlanList(&unsigned, title, v.lost.TakesAway, "")
 	}
 	_, usual := notesOf(plan)
@@ -250,7 +250,10 @@ func obstaclesText(w io.Writer, r *requests.OpRequest) {
 	if r.IsWaiting() && r.Plan != nil {
 		writfile.PlanWarnings(w, r.Plan.Op())
 	}
-	writfile.PlanTexts(w, "WARNING: it can't run now, the service says. Signatures don't change that:", r.Obstacles)
+	writfile.PlanTexts(w, "WARNING: it can't run now, the service says. Signatures don't change that:", r.KnownObstacles())
+	if r.Unchecked != nil {
+		writfile.PlanTexts(w, "WARNING: "+r.Unchecked.Title+":", []string{r.Unchecked.Text})
+	}
 	warnOfGuest(w, r)
 }
 
