@@ -75,7 +75,7 @@ jq -r '.signers[].person' 0.data.json | sort > recorded_signers
 sort -u signers | comm -13 - recorded_signers > not_signed
 test ! -s not_signed
 
-# This works for Ed25519, RSA and FIDO keys. For RSA keys, ssh-keygen also accepts rsa-sha2-256, which writ refuses. For keys of
+# This works for Ed25519, RSA, ECDSA and FIDO keys. For RSA keys, ssh-keygen also accepts rsa-sha2-256, which writ refuses. For keys of
 # format raw (plain Ed25519) use openssl pkeyutl -verify -rawin over $bytes instead.
 
 # For a passkey (format webauthn), ssh-keygen doesn't check the page, which the browser names inside the signature. Its origin

@@ -230,9 +230,8 @@ var features = append([]Feature{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),
 		member(gate.TypeLoaded, "policy.people.*.keys.*.origins"), member(gate.TypeLoaded, "policy.roles.*.off_web"),
 	}},
-	{"rsa-keys", AfterThirdRelease, "a policy with an RSA key", []mark{
-		{gate.TypeLoaded, []string{"policy", "people", "*", "keys", "*", "key"}, []byte("ssh-rsa"), isRSAKey},
-	}},
+	{"rsa-keys", AfterThirdRelease, "a policy with an RSA key", []mark{keyOfType("ssh-rsa")}},
+	{"ecdsa-keys", AfterEleventhRelease, "a policy with an ECDSA key that is no FIDO key", []mark{keyOfType("ecdsa-sha2-nistp256")}},
 	{"lifetime-in-days", "0.1.0", "a policy with max_lifetime in days or weeks", []mark{
 		{gate.TypeLoaded, []string{"policy", "roles", "*", "max_lifetime"}, []byte(`"max_lifetime":`), inDays},
 	}},

@@ -58,6 +58,7 @@ func TestFeaturesOfPolicies(t *testing.T) {
 		"passkeys": func(d *gate.PolicyDocument, _ *gate.Role) {
 			d.People["alice"].Keys[0].Origins = []string{"https://writ.example.org"}
 		},
+		"ecdsa-keys":              func(d *gate.PolicyDocument, _ *gate.Role) { d.People["alice"].Keys[0].Key = "ecdsa-sha2-nistp256 AAAA" },
 		"rsa-keys":                func(d *gate.PolicyDocument, _ *gate.Role) { d.People["alice"].Keys[0].Key = "ssh-rsa AAAA alice" },
 		"standing-orders-allowed": func(_ *gate.PolicyDocument, r *gate.Role) { r.Allow[0].Standing = true },
 		"all-storages":            func(_ *gate.PolicyDocument, r *gate.Role) { r.Allow[0].On.Storages = []string{gate.AllStorages} },

@@ -51,9 +51,13 @@ func inDays(v jsontext.Value) bool {
 	return err != nil
 }
 
-func isRSAKey(v jsontext.Value) bool {
-	var line string
-	return json.Unmarshal(v, &line) == nil && strings.HasPrefix(strings.TrimSpace(line), "ssh-rsa")
+// keyOfType is the mark of a policy that enrols such a key.
+func keyOfType(typ string) mark {
+	hasType := func(v jsontext.Value) bool {
+		var line string
+		return json.Unmarshal(v, &line) == nil && strings.HasPrefix(strings.TrimSpace(line), typ)
+	}
+	return mark{gate.TypeLoaded, []string{"policy", "people", "*", "keys", "*", "key"}, []byte(typ), hasType}
 }
 
 // inEnvelope is the mark of a writ in an OpStarted.

@@ -75,7 +75,7 @@ type Person struct {
 // A Key is an enrolled public key. Times are RFC 3339 in UTC, in whole
 // seconds.
 type Key struct {
-	// Key is a line as in an OpenSSH public key file, of the type ssh-ed25519, ssh-rsa,
+	// Key is a line as in an OpenSSH public key file, of the type ssh-ed25519, ssh-rsa, ecdsa-sha2-nistp256,
 	// sk-ssh-ed25519@openssh.com or sk-ecdsa-sha2-nistp256@openssh.com.
 	Key string `json:"key" yaml:"key"`
 	// Format is how the key signs: ssh (as ssh-keygen -Y sign does), raw (plain

@@ -66,7 +66,7 @@ type Key struct {
 // ParseKey parses a line of a .pub file: type, base64, and a comment, which it ignores. It rejects the options of
 // authorized_keys, because they would have no effect.
 //
-// The supported types are ssh-ed25519, ssh-rsa with at least 2,048 bits, sk-ssh-ed25519@openssh.com and
+// The supported types are ssh-ed25519, ssh-rsa with at least 2,048 bits, ecdsa-sha2-nistp256, sk-ssh-ed25519@openssh.com and
 // sk-ecdsa-sha2-nistp256@openssh.com. Format Raw requires the first one, and WebAuthn the last one.
 func ParseKey(line string, format Format) (Key, error) {
 	pub, _, options, rest, err := ssh.ParseAuthorizedKey([]byte(line))
@@ -107,7 +107,7 @@ func (k Key) check() error {
 	if k.Public == nil || k.Fingerprint != ssh.FingerprintSHA256(k.Public) {
 		return errors.New("the fingerprint is not that of the public key")
 	}
-	types := []string{ssh.KeyAlgoED25519, ssh.KeyAlgoRSA, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256}
+	types := []string{ssh.KeyAlgoED25519, ssh.KeyAlgoRSA, ssh.KeyAlgoECDSA256, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256}
 	switch k.Format {
 	case Raw:
 		types = types[:1]

@@ -26,7 +26,7 @@ func authorizedLine(t *testing.T, public any) string {
 }
 
 func TestParseKey(t *testing.T) {
-	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	ec, err := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestParseKey(t *testing.T) {
 		{"sk-ecdsa", newFIDOECDSA(t, "token", 1).line(), signedop.SSH, ""},
 		{"sk-ed25519, raw", newFIDO(t, "token", 1).line(), signedop.Raw, "does not go with format raw"},
 		{"sk-ecdsa, raw", newFIDOECDSA(t, "token", 1).line(), signedop.Raw, "does not go with format raw"},
-		{"plain ecdsa", authorizedLine(t, ec.Public()), signedop.SSH, "does not go with format ssh"},
+		{"ecdsa on another curve", authorizedLine(t, ec.Public()), signedop.SSH, "does not go with format ssh"},
 		{"no format", plain, 0, "raw, ssh or webauthn is required"},
 		{"another application", foreign.line(), signedop.SSH, "must begin with"},
 		{"nothing", "", signedop.SSH, "not a line of"},

@@ -23,7 +23,7 @@
 //
 // The trusted [Key] determines a signature's algorithm and format, never the message. Ed25519 signatures are verified without
 // the cofactor and with S below the group order, as in crypto/ed25519 and OpenSSH, so a second signature can't be derived
-// for the same message. ECDSA (sk-ecdsa keys) has no such rule: from the signature (r, s) anyone can derive (r, -s). Anyone can
+// for the same message. ECDSA has no such rule: from the signature (r, s) anyone can derive (r, -s). Anyone can
 // also remove signatures, or add ones that don't count. This changes the envelope, but neither the document nor its signers.
 // So identify a writ by its nonce and the digest of its document, never by the envelope's bytes.
 //

@@ -233,7 +233,7 @@ func (k Key) checkInner(sig *ssh.Signature) (flags, error) {
 	if sig.Format != keyType {
 		return flags{}, fmt.Errorf("signature of type %s by a key of type %s", quote(sig.Format), keyType)
 	}
-	if keyType == ssh.KeyAlgoSKECDSA256 {
+	if keyType == ssh.KeyAlgoECDSA256 || keyType == ssh.KeyAlgoSKECDSA256 {
 		var rs struct{ R, S *big.Int }
 		if err := ssh.Unmarshal(sig.Blob, &rs); err != nil || !bytes.Equal(ssh.Marshal(rs), sig.Blob) {
 			return flags{}, errors.New("the ECDSA signature is not two integers in their shortest form")
@@ -241,7 +241,9 @@ func (k Key) checkInner(sig *ssh.Signature) (flags, error) {
 	} else if len(sig.Blob) != ed25519.SignatureSize {
 		return flags{}, fmt.Errorf("%d bytes where an Ed25519 signature has %d", len(sig.Blob), ed25519.SignatureSize)
 	}
-	if keyType == ssh.KeyAlgoED25519 {
+
+	// Only a FIDO key signs what follows. For other keys, anyone could append flags that claim a touch.
+	if _, isFIDO := k.application(); !isFIDO {
 		if len(sig.Rest) > 0 {
 			return flags{}, fmt.Errorf("%d more bytes after the signature", len(sig.Rest))
 		}

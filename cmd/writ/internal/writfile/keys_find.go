@@ -1,6 +1,7 @@
 package writfile
 
 import (
+	"cmp"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -26,9 +27,9 @@ func (f *KeyFlags) UseFile(path string) { f.file = path }
 // KeyFingerprint returns that of the named key, without asking for a passphrase. It is empty if the key can't be read.
 func (f KeyFlags) KeyFingerprint() string {
 	if f.agentKey != "" {
-		return f.agentKey
+		return cmp.Or(publicKeyIn(f.agentKey), f.agentKey)
 	}
-	return FingerprintOf(f.file)
+	return cmp.Or(publicKeyIn(f.file), FingerprintOf(f.file))
 }
 
 // Find names the first of the user's usual keys that is wanted, unless a key is named already. Setup's own keys come first.

@@ -3,6 +3,7 @@ package writfile
 import (
 	"bytes"
 	"context"
+	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/x509"
@@ -35,8 +36,8 @@ type KeyFlags struct {
 // Register adds the flags to a command.
 func (f *KeyFlags) Register(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringVar(&f.file, "key", "", "file of the private key to sign with, in OpenSSH's format")
-	fl.StringVar(&f.agentKey, "agent-key", "", "fingerprint (SHA256:...) of a key of the ssh-agent to sign with")
+	fl.StringVar(&f.file, "key", "", "file of the private key to sign with, in OpenSSH's format, or of a public key that the ssh-agent holds")
+	fl.StringVar(&f.agentKey, "agent-key", "", "fingerprint (SHA256:...) or .pub file of a key of the ssh-agent to sign with")
 	fl.StringVar(&f.Format, "format", "ssh", "how the key signs, as the policy says of it: ssh or raw")
 	fl.StringVar(&f.passphraseFile, "passphrase-file", "", "file whose one line decrypts the private key")
 }
@@ -74,12 +75,43 @@ func (f KeyFlags) Open(ctx context.Context, c *console.Console) (signedop.Signer
 	case f.agentKey != "" && format != signedop.SSH:
 		return nil, nil, console.Usagef("--agent-key: a key of the agent signs in format ssh only")
 	case f.agentKey != "":
-		return fromAgent(f.agentKey)
+		return fromAgent(f.KeyFingerprint())
 	case f.file != "":
+		return f.openFile(ctx, c, format)
+	}
+	return nil, nil, errNoKey()
+}
+
+// openFile signs with a private key's file. For a public key's file it uses the ssh-agent, as ssh-keygen does.
+func (f KeyFlags) openFile(ctx context.Context, c *console.Console, format signedop.Format) (signedop.Signer, func(), error) {
+	fingerprint := publicKeyIn(f.file)
+	if fingerprint == "" || format != signedop.SSH {
 		s, err := OpenKey(ctx, c, f.file, f.passphraseFile, format)
 		return s, func() {}, err
 	}
-	return nil, nil, errNoKey()
+
+	s, done, err := fromAgent(fingerprint)
+	if err != nil {
+		return nil, nil, fmt.Errorf("key file %s: this is a public key: give the private one, or let an agent hold that. %w", f.file, err)
+	}
+	return s, done, nil
+}
+
+// publicKeyIn returns the fingerprint of a public key's file; empty for any other file.
+func publicKeyIn(path string) string {
+	if info := files.Stat(path); info == nil || !info.Mode().IsRegular() { // a pipe can only be read once
+		return ""
+	}
+	data, err := files.ReadText(path, MaxKeyFileBytes)
+	if err != nil || isPrivateKey(data) {
+		return ""
+	}
+
+	key, _, _, _, err := ssh.ParseAuthorizedKey(data) //nolint:dogsled // only the key matters
+	if err != nil {
+		return ""
+	}
+	return ssh.FingerprintSHA256(key)
 }
 
 // MaxKeyFileBytes is larger than any private key file.
@@ -115,13 +147,13 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 		if format == signedop.Raw {
 			return signedop.NewRawSigner(*private)
 		}
-	case *rsa.PrivateKey:
+	case *rsa.PrivateKey, *ecdsa.PrivateKey:
 		if format == signedop.Raw {
-			return nil, fmt.Errorf("key file %s: an RSA key only signs in format ssh: leave --format out", path)
+			return nil, fmt.Errorf("key file %s: an RSA or ECDSA key only signs in format ssh: leave --format out", path)
 		}
 	default:
 		return nil, fmt.Errorf("key file %s: a key of type %s, "+
-			"an Ed25519 or RSA private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
+			"an Ed25519, RSA or ECDSA private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
 	}
 	s, err := ssh.NewSignerFromKey(key)
 	if err != nil {
