@@ -110,6 +110,31 @@ func TestClaimsNeedValidToken(t *testing.T) {
 	}
 }
 
+// The demo's page offers that button for every guest in the recycle bin.
+func TestDestroyNowWorksInTheDemo(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	leavesNothing(t)
+	s := sceneUndone()
+	var now requested
+	s.play = func(ctx context.Context, w *world) error {
+		if err := new(removal).click(ctx, w); err != nil {
+			return err
+		}
+
+		intent := map[string]any{"class": "guest-destroy", "target": map[string]any{"guest": map[string]any{"type": "qemu", "vmid": photosVMID}}}
+		_, err := w.call(ctx, http.MethodPost, "/v1/requests", w.token, map[string]any{"intent": intent, "reason": "full", "at_once": true}, &now)
+		return err
+	}
+	s.claims = func(context.Context, *world) ([]claim, error) {
+		return []claim{claimEqual("the request was made", now.Nonce != "", true)}, nil
+	}
+
+	c := &console.Console{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Now: time.Now}
+	if err := playScenes(t.Context(), c, Options{Listen: "127.0.0.1:0"}, []scene{s}); err != nil {
+		t.Errorf("got %v: %s", err, now.Detail)
+	}
+}
+
 // destroyBehind destroys a guest without the service.
 func destroyBehind(vmid int) func(context.Context, *world) error {
 	return func(_ context.Context, w *world) error {

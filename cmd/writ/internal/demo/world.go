@@ -231,6 +231,13 @@ func (w *world) writeConfig() error {
         on: {vmids: [100-199]}
       - classes: [storage-wipe]
         on: {storages: [tank]}
+  owner:
+    holders: [alice, bob, carol]
+    quorum: 2
+    max_lifetime: 24h
+    allow:
+      - classes: [guest-destroy]
+        on: {vmids: [200-299]}
 without_approval:
   - classes: [guest-stop]
     on: {vmids: [100-299]}
