@@ -100,7 +100,7 @@ func TestRecoverySaysWhatBecomesOfFencedGuestInRecycleBin(t *testing.T) {
 		Header: st.Header(), Node: "pve2", Credential: "writ@pve!x", Observed: op.Observed{Found: true, Protection: true},
 		Request: op.Request{Method: "DELETE", Path: "/nodes/pve2/qemu/105"},
 	})
-	st.Fenced()
+	st.Append(&op.Fenced{Header: st.Header(), VoidAt: viewtest.Start}) // it has found the guest still protected
 	st.Failed(op.KindNotExecuted, op.EffectNone)
 	s.queue.items = []recoveryqueue.Item{queued(st.Op.Nonce, op.StateFailedClean)}
 	g, head := bin.New(bin.GuestStream(105)), bin.Header{Request: st.Op.Nonce}
