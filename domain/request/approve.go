@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -153,6 +154,11 @@ func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*App
 		return nil, err
 	}
 	worth := count.Signatures[len(count.Signatures)-1]
+	if worth.Fault == gate.NotAHolder {
+		return nil, refused(string(worth.Fault), "signature", "%[1]s does not hold the role %[2]s. "+
+			"An administrator can add them with: writ invite %[1]s --role %[2]s (with --no-passkey for an SSH key)",
+			worth.Person, h.Order.Role)
+	}
 	if worth.Fault != "" {
 		return nil, refused(string(worth.Fault), "signature", "%s", worth.Why)
 	}

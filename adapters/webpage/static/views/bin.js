@@ -162,7 +162,7 @@ function dayOf(g) {
   const why = element('small', {}, fullStop(g.why ?? ''));
   if (holdText(g)) return [stateText('look', holdText(g)), g.why && why];
   switch (guestState(g)) {
-    case 'leaving': return ['No: it was kept', why];
+    case 'leaving': return ['Never, because it was kept', why];
     case 'destroying': case 'gone': return g.outcome_unknown ? stateText('look', 'Unknown') : stateText('harm', 'Now');
     case 'stranded': return [stateText('look', 'No: it is stranded'), why];
     case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];

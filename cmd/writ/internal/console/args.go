@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,6 +22,15 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 	}
 	if decimalForm.MatchString(args[0]) && cmd.Flag("qemu") != nil {
 		return Usagef("%s takes the guest's number as --qemu %s, or --lxc %s for a container", cmd.CommandPath(), args[0], args[0])
+	}
+	if info, err := os.Stat(args[0]); err == nil {
+		flag := "export"
+		if info.IsDir() {
+			flag = "store"
+		}
+		if cmd.Flag(flag) != nil {
+			return Usagef("%s takes no argument: to read %q, put --%s before it", cmd.CommandPath(), args[0], flag)
+		}
 	}
 	return Usagef("%s takes no argument, got %q; see %s --help", cmd.CommandPath(), args[0], cmd.CommandPath())
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -153,6 +154,9 @@ func OpenWhole(dir string) (*pebblestore.Store, error) {
 	s, err := pebblestore.Open(dir, pebblestore.Options{CacheBytes: wholeCache})
 	if errors.Is(err, syscall.EAGAIN) { // locked
 		return nil, fmt.Errorf("%w. While the service runs, leave --store out, or read a backup or an export of it", err)
+	}
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+		return nil, fmt.Errorf("%w. Opening a ledger writes to its folder: give --store a writable copy, or read an export", err)
 	}
 	if within := filepath.Join(dir, "ledger"); err != nil && files.Stat(within) != nil {
 		return nil, fmt.Errorf("%w. Or is %s meant?", err, within)

@@ -34,7 +34,10 @@ func FindGuest(all []NamedGuest, given string) (op.Guest, error) {
 	var found op.Guest
 	var flags, names []string
 	for _, g := range all {
-		names = append(names, g.Name)
+		if digitsOf(g.Name) == digitsOf(given) { // other digits mean another guest, and the command may destroy it
+			names = append(names, g.Name)
+		}
+
 		sameName := given != "" && strings.EqualFold(g.Name, given)
 		if sameName || strconv.Itoa(g.VMID) == given {
 			found = g.Guest
@@ -51,6 +54,10 @@ func FindGuest(all []NamedGuest, given string) (op.Guest, error) {
 		return op.Guest{}, fmt.Errorf("%w %q", ErrNoSuchGuest, given)
 	}
 	return op.Guest{}, console.Usagef("%q can mean %d guests: name one with %s", given, len(flags), strings.Join(flags, " or "))
+}
+
+func digitsOf(name string) string {
+	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return r < '0' || r > '9' }), " ")
 }
 
 // maxNameless bounds the reads for guests that a list shows without a name.

@@ -56,3 +56,13 @@ func TestFindGuestOnHostWaitsOnceForAnOfflineNode(t *testing.T) {
 		t.Errorf("got %v, %v after %d failed reads, want 100 after one", g, err, failed)
 	}
 }
+
+func TestHintNeverNamesAGuestWithOtherDigits(t *testing.T) {
+	all := []NamedGuest{NewNamedGuest("qemu", 100, "web-2"), NewNamedGuest("qemu", 101, "web-12")}
+	for given, want := range map[string]string{"web12": "web-12?", "wbe-2": "web-2?", "web-3": "", "web": ""} {
+		_, err := FindGuest(all, given)
+		if _, hint, _ := strings.Cut(err.Error(), "did you mean "); hint != want {
+			t.Errorf("%s: got %v, want the hint %q", given, err, want)
+		}
+	}
+}

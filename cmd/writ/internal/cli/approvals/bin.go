@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -268,11 +269,30 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 	if vmid, _ := strconv.Atoi(name); vmid >= op.MinVMID && errors.As(err, new(*route.Problem)) {
 		return op.Guest{Type: op.QEMU, VMID: vmid}, nil // without the host, a keep still declines the orders for that VMID
 	}
+	if errors.Is(err, writfile.ErrNoSuchGuest) {
+		if gone := destroyedError(ctx, c, name); gone != nil {
+			return op.Guest{}, gone
+		}
+	}
 	if err != nil {
 		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, has no open request, and %w\n"+
 			"Try its number, or list the guests in the bin: writ bin", name, err)
 	}
 	return found[0], nil
+}
+
+// destroyedError says when writ last destroyed a guest with a name or VMID. It is nil if the caller can read of none.
+func destroyedError(ctx context.Context, c *apiclient.Client, name string) error {
+	query := url.Values{"class": {string(op.GuestDestroy)}, "state": {"succeeded"}, "limit": {"1"}}
+	apiclient.FilterByGuest(query, name)
+	list, _ := c.Ops(apiclient.Once(ctx), query) // the caller has another error to report
+	if len(list.Ops) == 0 {
+		return nil
+	}
+
+	last := list.Ops[0]
+	return fmt.Errorf("%s was destroyed on %s, so only a backup can bring it back. To see who approved that: writ audit why %.8s",
+		apiclient.TargetText(last.Target, last.Name), console.Time(last.Since), last.Nonce)
 }
 
 // findInBin returns a guest's entry in the recycle bin, or an error if it has none.

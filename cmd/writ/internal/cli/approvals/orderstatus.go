@@ -2,6 +2,7 @@ package approvals
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -9,10 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -30,16 +34,34 @@ func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
 		return console.Usagef("--wait %q is not one of %s, %s", wait, untilChange, untilEnd)
 	case len(args) > 1, len(args) == 0 && wait != "":
 		return console.Usagef("give the id of one order, as lists show it")
-	case len(args) == 1 && !apiclient.IsID(args[0]):
-		return console.Usagef("%q is not an id. To find the orders of a guest, including signed files: writ changes --guest %s",
+	case len(args) == 1 && !apiclient.IsID(args[0]) && files.Stat(args[0]) == nil:
+		return console.Usagef("%q is not an id, and not a file. To find the orders of a guest: writ changes --guest %s",
 			args[0], files.ShellQuote(args[0]))
 	}
 	return nil
 }
 
+// findOrder reads the order with an id, or that of a writ file.
+func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests.Order, error) {
+	if apiclient.IsID(given) {
+		return c.API().Order(ctx, given, "")
+	}
+
+	_, writ, err := writfile.ReadWrit(given)
+	if err != nil {
+		return requests.Order{}, console.Usagef("%v. To find the orders of a guest: writ changes --guest GUEST", err)
+	}
+
+	o, err := c.API().Order(ctx, string(writ.Nonce()), "")
+	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.NotFound {
+		err = fmt.Errorf("%s hasn't run here, or you may not see it. To run it, use writ submit", given)
+	}
+	return o, err
+}
+
 // showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
 func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
-	o, err := c.API().Order(ctx, id, "")
+	o, err := findOrder(ctx, c, id)
 	if err != nil {
 		return err
 	}

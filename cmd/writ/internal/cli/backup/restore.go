@@ -105,6 +105,10 @@ func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err err
 		return errRestoreDatabase
 	}
 	file, err := a.openBackup(name, filepath.Dir(f.config))
+	if err != nil && files.Missing(name) {
+		return fmt.Errorf("%w. This command restores writ itself, from the file of writ backup. "+
+			"To take a guest out of the recycle bin, use writ keep", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -20,18 +22,30 @@ func newAppliedCmd(a *app) *cobra.Command {
 		limit int
 	)
 	cmd := &cobra.Command{
-		Use:   "applied",
+		Use:   "applied [ID|FILE]",
 		Short: "List writs that have run or can't run any more",
 		Long: `Lists the writs that have run, have failed with an effect, or were voided,
-the newest first. None of them can run again.`,
+the newest first. None of them can run again.
+
+With an id or a writ file, it answers whether that one was applied. Its exit codes are:
+  0  it was applied
+  1  the service can't be reached, or no order has that short id
+  3  not yet: it is in flight, or its outcome is unknown
+  5  it was not applied
+  7  it has failed, and may have had an effect`,
 		Example: `  writ applied
+  writ applied 6f1c9a0e
   writ --json applied --limit 500`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args: checkAppliedArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
 			c, query, err := f.OpenList(cmd, "state", "guest", "cursor")
 			if err != nil {
 				return err
 			}
+			if len(args) == 1 {
+				return a.showApplied(cmd.Context(), c, args[0])
+			}
+
 			if limit != 0 {
 				query.Set("limit", strconv.Itoa(limit))
 			}
@@ -59,6 +73,57 @@ the newest first. None of them can run again.`,
 	cmd.Flags().IntVar(&limit, "limit", 0, "the most writs to list, up to 500 (default 100)")
 	cmd.Flags().String("cursor", "", "continue where the previous page ended")
 	return cmd
+}
+
+func checkAppliedArgs(cmd *cobra.Command, args []string) error {
+	filters := console.Given(cmd, "state", "guest", "limit", "cursor")
+	switch {
+	case len(args) > 1:
+		return console.Usagef("%s takes one id or writ file, got %d", cmd.CommandPath(), len(args))
+	case len(args) == 1 && len(filters) > 0:
+		return console.Usagef("%s is for the list, and can't be combined with an id", filters[0])
+	}
+	return nil
+}
+
+// showApplied answers for one nonce. The service reads the op's own stream for that, so the answer is current.
+func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string) error {
+	id := apiclient.BareID(given)
+	if !apiclient.IsID(given) {
+		_, writ, err := writfile.ReadWrit(given)
+		if err != nil {
+			return console.Usagef("%q is neither an id nor a writ file: %v. For a guest, use --guest", given, err)
+		}
+		id = string(writ.Nonce())
+	}
+
+	var answer ops.Applied
+	if err := c.Get(ctx, "/v1/applied/"+id, &answer); err != nil {
+		return err
+	}
+
+	text, code := appliedVerdict(answer)
+	if err := a.Show(answer, func(w io.Writer) { fmt.Fprintln(console.SafeWriter{W: w}, text) }); err != nil || answer.Applied {
+		return err
+	}
+	return console.ExitWith(code)
+}
+
+func appliedVerdict(a ops.Applied) (text string, exitCode int) {
+	id, since := apiclient.BareID(a.NonceShort), console.ExactTime(a.Since)
+	switch {
+	case a.Applied:
+		return fmt.Sprintf("applied: %s took effect at %s", id, since), 0
+	case a.State == op.Absent.String():
+		return fmt.Sprintf("not applied: %s has no attempt on record", id), console.ExitRefused
+	case a.State == op.StateVoided.String():
+		return fmt.Sprintf("not applied: %s was voided at %s, and can't run", id, since), console.ExitRefused
+	case a.Spent:
+		return fmt.Sprintf("failed: %s may have had an effect, and can't run again. See writ ops show %[1]s", id), console.ExitHostFailed
+	case a.State == op.StateFailed.String():
+		return fmt.Sprintf("not applied: %s failed without effect at %s. See writ status %[1]s", id, since), console.ExitRefused
+	}
+	return fmt.Sprintf("not known yet: %s has begun, and has no end on record. See writ status %[1]s", id), console.ExitInFlight
 }
 
 func appliedText(w io.Writer, list ops.AppliedList) {

@@ -225,6 +225,9 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 	}
 	s.Note = fmt.Sprintf("This answer comes from the service. The command only checked its newest part: %s and %s. ",
 		console.Count(int(report.Counts.Requests), "request", "requests"), console.Count(int(report.Counts.Ops.Total), "op", "ops"))
+	if report.Counts.Requests == 0 && report.Counts.Ops.Total == 0 {
+		s.Note = "This answer comes from the service, and the command has checked none of its requests or ops. "
+	}
 	if told.Partial {
 		s.Note += "Older guests, entries or changes may be left out. "
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,6 +54,13 @@ still be submitted.`,
 }
 
 func (a *app) tail(ctx context.Context, c *apiclient.Client, f tailFlags) error {
+	for _, prefix := range f.streams {
+		if !beginsStream(prefix) { // a newer service may have more streams, so this is no error
+			fmt.Fprintf(a.Err, "Warning: --streams: no stream of writ begins with %q. Those of operations begin with op-, "+
+				"and docs/events.md lists the others.\n", prefix)
+		}
+	}
+
 	t := &tailer{app: a, flags: f}
 	api := c.API()
 	api.OnRetry = t.onRetry
@@ -71,6 +79,15 @@ func (a *app) tail(ctx context.Context, c *apiclient.Client, f tailFlags) error 
 		}
 	}
 	return nil
+}
+
+func beginsStream(prefix string) bool {
+	for _, row := range catalog.Rows() {
+		if strings.HasPrefix(row.Stream, prefix) || strings.HasPrefix(prefix, row.Stream) {
+			return true
+		}
+	}
+	return false
 }
 
 // A tailer shows events and remembers the position.

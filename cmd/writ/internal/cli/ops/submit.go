@@ -31,7 +31,7 @@ func newSubmitCmd(a *app) *cobra.Command {
 	var f submitFlags
 	cmd := &cobra.Command{
 		Use:   "submit FILE.writ | --class CLASS --qemu VMID|--lxc VMID",
-		Short: "Submit a writ, or run a benign op",
+		Short: "Submit a writ, or run an op that needs no signature",
 		Long: `Submits a writ file. Submitting it again is safe: it takes effect at most once. With --retry it is
 sent again while the service can't be reached or asks to wait.
 

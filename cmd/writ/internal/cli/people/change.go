@@ -242,11 +242,13 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	case c.f.raw && keys[i].Format != format.String():
 		return console.Usagef("%s has this key already, for signatures of the format %s: make a new one", person, keys[i].Format)
 	}
-	if len(rolesOf(c.policy.Document(), person)) == 0 {
-		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s --no-passkey", person)
-	}
+
 	c.result.Added = key.Fingerprint
 	c.done = fmt.Sprintf("%s can now sign with the %s %s.", person, kind, shortKey(key.Fingerprint))
+	if len(rolesOf(c.policy.Document(), person)) == 0 {
+		c.done = fmt.Sprintf("%s now has the %s %s.", person, kind, shortKey(key.Fingerprint))
+		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s --no-passkey", person)
+	}
 	return nil
 }
 

@@ -171,7 +171,7 @@ func (a *app) openEnrolment(ctx context.Context, f inviteFlags, person string) (
 	if e.conf, err = config.Load(f.config, os.Environ()); err != nil {
 		return e, err
 	}
-	if _, err := e.conf.PageURL(); err != nil || e.conf.TokensFile == "" {
+	if _, err := e.conf.PageURL(); !f.noPasskey && (err != nil || e.conf.TokensFile == "") {
 		return e, errors.New("the service has no page that people can sign in to: " +
 			"run writ setup, and answer its question about the certificate")
 	}

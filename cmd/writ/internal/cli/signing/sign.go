@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
@@ -169,7 +170,8 @@ func (f *signFlags) check(cmd *cobra.Command) error {
 	case f.expect.Plan == "" && len(console.Given(cmd, "expect-plan")) > 0: // an unset shell variable
 		return console.Usagef("--expect-plan is empty, and nothing would be expected; give the digest that writ plan has shown")
 	case !f.host.Given() && f.what.Node == "":
-		return console.Usagef("--node is required when the host is not read; or give --config, or --url and a token")
+		return console.Usagef("there is no %s here, so the host can't be read: go to its folder, or give --config, or --url and a token. "+
+			"To sign offline, --node is required", config.DefaultPath())
 	case !f.host.Given() && f.strict:
 		return console.Usagef("--strict is about what is read from the host: give --config, or --url and a token")
 	case !f.host.Given() && f.plan:
