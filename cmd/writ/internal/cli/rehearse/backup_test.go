@@ -154,6 +154,19 @@ func TestUnreadableListStopsTheBackup(t *testing.T) {
 	})
 }
 
+func TestFailedBackupQuotesItsCause(t *testing.T) {
+	onBackupServer(t, func(t *testing.T, w *servicetest.World) {
+		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: "archive", Text: "ENOSPC"})
+		must(t, err)
+
+		o := runRehearsal(t.Context(), w, withBackups("vault")...)
+		o.want(t, console.ExitFailed, allPassed, "passed failed skipped skipped passed")
+		if !strings.Contains(o.errs, "ENOSPC") {
+			t.Errorf("the cause is missing:\n%s", o.errs)
+		}
+	})
+}
+
 func TestForbiddenDeletionIsSkippedAndNamed(t *testing.T) {
 	for name, prepare := range map[string]func(*servicetest.World){
 		"policy": func(w *servicetest.World) { forbid(w, op.BackupDelete) },

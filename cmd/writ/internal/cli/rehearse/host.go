@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	hostrules "github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -182,5 +183,15 @@ func (h host) backUp(ctx context.Context, g *guest) error {
 		return err
 	}
 
-	return h.Await(ctx, g.Node, task)
+	err := h.Await(ctx, g.Node, task)
+	if err == nil {
+		return nil
+	}
+
+	ended, _ := h.Reader.Task(ctx, task) // without the log, the error still names the task
+	if cause := hostrules.CauseInLog(ended.ExitStatus, ended.Log); cause != "" {
+		return fmt.Errorf("%w: %s", err, api.Clip(cause))
+	}
+
+	return err
 }
