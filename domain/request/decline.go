@@ -88,9 +88,27 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 		return Request{}, refused(reasonRunning, "", "too late: %s %s has begun", s.Class, n.Short())
 	}
 
+	if later := d.laterDestroy(ctx, s); later != "" {
+		return Request{}, refused(reasonNotOpen, "", "too late: this order can't run again, but order %s has destroyed its guest", later.Short())
+	}
+
 	s, err = d.Status(ctx, by, n)
 	return Request{
 		Status: &s, Nonce: n, State: StateWithdrawn, RequestedBy: s.RequestedBy, AskedBy: s.RequestedBy, MadeAt: s.OrderedAt,
 		EndedAt: s.EndedAt, EndedBy: s.EndedBy, Why: s.Why,
 	}, err
+}
+
+// laterDestroy returns the op that has destroyed an order's guest since its attempt failed; empty if none is known. Under a standing
+// order, a tool's retry is such an op. People must not read that their no came in time then.
+func (d *Desk) laterDestroy(ctx context.Context, order Status) op.Nonce {
+	if !order.IsOver() {
+		return ""
+	}
+
+	o, err := d.loadOp(ctx, order.Nonce)
+	if err != nil || o.Failed == nil {
+		return ""
+	}
+	return d.opThatDestroyedGuest(ctx, order.Target, o.Failed.At)
 }

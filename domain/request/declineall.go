@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -91,14 +92,12 @@ func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 	}
 
 	declined, err := s.desk.Withdraw(ctx, s.by, n, s.reason)
-	if err != nil {
-		return err
-	}
-
-	// If a later order has destroyed the guest, people must not read that their no came in time.
-	cameTooLate := order.IsOver() && s.desk.opThatDestroyedGuest(ctx, order.Target, order.EndedAt) != ""
-	if !cameTooLate {
+	no, isRefused := errors.AsType[*RefusedError](err)
+	switch {
+	case err == nil:
 		s.declined = declined
+	case isRefused && no.Reason == reasonNotOpen && s.desk.laterDestroy(ctx, order) != "":
+		return nil // it is void, and the keep may be about the VMID's next guest
 	}
-	return nil
+	return err
 }

@@ -142,3 +142,25 @@ func TestKeepOfDestroyedGuestDoesNotSucceedThroughAnOlderFailure(t *testing.T) {
 		}
 	})
 }
+
+func TestDeclineIsTooLateAfterTheToolsRetryHasDestroyedTheGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		w.Allow(signedop.On{VMIDs: []string{"911"}}, signedop.Only{}, 10, op.GuestDestroy)
+		call := repeatables[op.GuestDestroy](w)
+		n := call.fail(w)
+		call.send(w)
+
+		for range 2 {
+			_, err := w.Service.Desk.Withdraw(t.Context(), bob, n, "still needed")
+			if err == nil || !strings.Contains(err.Error(), lastCall(w).Short()) {
+				t.Errorf("got %v, want the order that has destroyed the guest", err)
+			}
+		}
+		if countEvents(w, op.TypeVoided) != 1 {
+			t.Error("the failed order isn't void")
+		}
+		w.WantSound()
+	})
+}
