@@ -49,8 +49,22 @@ func Unchecked(r Request, found op.Obstacles) *op.Warning {
 
 // A cachedObstacles holds the obstacles that were found last.
 type cachedObstacles struct {
-	until time.Time
-	found op.Obstacles
+	at, until time.Time
+	found     op.Obstacles
+}
+
+// shownAt returns the obstacles, with their age if they are older than those of a new look can be.
+func (c cachedObstacles) shownAt(now time.Time) op.Obstacles {
+	age := now.Sub(c.at)
+	if age <= shortHostTimeout {
+		return c.found
+	}
+
+	dated := slices.Clone(c.found)
+	for i := range dated {
+		dated[i].Text += fmt.Sprintf(" (checked %.0f seconds ago, and it may run if that has changed)", age.Seconds())
+	}
+	return dated
 }
 
 // Obstacles returns what would prevent the op of a request if it were launched now, and what to do. Most obstacles are
@@ -61,7 +75,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	last, known := d.obstacleCache[r.Nonce]
 	d.mu.Unlock()
 	if known && began.Before(last.until) {
-		return last.found
+		return last.shownAt(began)
 	}
 	look, done := d.joinReview(ctx, r)
 	defer done()
@@ -91,7 +105,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	if len(d.obstacleCache) >= maxCachedObstacles {
 		clear(d.obstacleCache)
 	}
-	d.obstacleCache[r.Nonce] = cachedObstacles{ended.Add(obstacleCacheFactor * ended.Sub(began)), found}
+	d.obstacleCache[r.Nonce] = cachedObstacles{began, ended.Add(obstacleCacheFactor * ended.Sub(began)), found}
 	return found
 }
 

@@ -1,6 +1,7 @@
 package request_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -166,6 +167,24 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		if got := w.desk.Obstacles(t.Context(), r).Strings(); !slices.Equal(got,
 			[]string{"unknown: the target can't be read: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)
+		}
+	})
+}
+
+func TestReusedObstaclesCarryTheirAge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newPowerWorld(t)
+		r := w.requestClass(op.GuestShutdown, 105)
+		w.runs(105, 4711)
+		w.host.OnSurvey = func(ctx context.Context) { _ = clocktest.Clock{}.Wait(ctx, 8*time.Second) }
+		w.desk.Obstacles(t.Context(), r)
+
+		for _, age := range []string{"38 seconds ago", "68 seconds ago"} {
+			clocktest.Pass(30 * time.Second)
+			got := w.desk.Obstacles(t.Context(), r)
+			if len(got) != 1 || !strings.Contains(got[0].Text, age) || strings.Count(got[0].Text, "checked") != 1 {
+				t.Errorf("got %q, want one obstacle of %s", got, age)
+			}
 		}
 	})
 }
