@@ -266,19 +266,27 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 		return g, err
 	}
 	found, err := c.FindGuests(apiclient.Once(ctx), name)
-	if vmid, _ := strconv.Atoi(name); vmid >= op.MinVMID && errors.As(err, new(*route.Problem)) {
+	if err == nil {
+		return found[0], nil
+	}
+
+	vmid, _ := strconv.Atoi(name)
+	if vmid >= op.MinVMID && errors.As(err, new(*route.Problem)) {
 		return op.Guest{Type: op.QEMU, VMID: vmid}, nil // without the host, a keep still declines the orders for that VMID
 	}
+
 	if errors.Is(err, writfile.ErrNoSuchGuest) {
-		if gone := destroyedError(ctx, c, name); gone != nil {
-			return op.Guest{}, gone
+		const advice = "To cancel the deletion of a former guest's backups or volumes, run writ keep with --qemu VMID or --lxc VMID"
+		gone := destroyedError(ctx, c, name)
+		switch {
+		case gone != nil:
+			return op.Guest{}, fmt.Errorf("%w\n%s", gone, advice)
+		case vmid >= op.MinVMID:
+			return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w\n%s", name, err, advice)
 		}
 	}
-	if err != nil {
-		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, has no open request, and %w\n"+
-			"Try its number, or list the guests in the bin: writ bin", name, err)
-	}
-	return found[0], nil
+	return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, has no open request, and %w\n"+
+		"Try its number, or list the guests in the bin: writ bin", name, err)
 }
 
 // destroyedError says when writ last destroyed a guest with a name or VMID. It is nil if the caller can read of none.
