@@ -293,6 +293,7 @@ func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error
 	}
 	storages, lacking, err := g.cfg.ArchiveStorages(r.Context(), in.Target.Node, in.Params.Archive)
 	if err != nil {
+		g.cfg.Log.Warn("the storages in a backup can't be read", "archive", in.Params.Archive, "err", err)
 		why := fmt.Sprintf("the backup can't be read: %v; to try the restore anyway, choose a storage", err)
 		return &Refusal{Status: http.StatusBadRequest, Text: why}
 	}
