@@ -85,7 +85,7 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 	case job.Conflict:
 		return Request{}, refused(reasonNotOpen, "", "%s", a.Detail)
 	default:
-		return Request{}, refused(reasonRunning, "", "too late: %s %s has begun", s.Class, n.Short())
+		return Request{}, refused(reasonRunning, "", "too late: %s %s has begun%s", s.Class, n.Short(), adviceIfUnsettled(a.State))
 	}
 
 	if later := d.laterDestroy(ctx, s); later != "" {

@@ -95,7 +95,7 @@ func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h His
 		by.Voids = true
 		return d.declineOrder(ctx, by, h.Made.Nonce, reason)
 	case h.State == StateSubmitted:
-		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record")
+		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record%s", adviceIfUnsettled(o.State))
 	case h.State == StateExpired:
 		return Request{}, refused(reasonNotOpen, "", "the request has expired")
 	}
@@ -131,4 +131,12 @@ func (d *Desk) opOf(ctx context.Context, h History) (op.Op, error) {
 		return o, unavailable("its op can't be read: %v", journal.Redact(h.Made.Nonce, err))
 	}
 	return o, nil
+}
+
+// adviceIfUnsettled returns what to add for a person whose no came too late. That no isn't recorded, so it doesn't stop a repeat.
+func adviceIfUnsettled(s op.State) string {
+	if s.Final() {
+		return ""
+	}
+	return ". If it fails without effect, it can be repeated, so say no again then"
 }
