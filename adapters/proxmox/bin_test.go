@@ -345,11 +345,11 @@ func TestFenceProtectsGuestInRecycleBinForGood(t *testing.T) {
 		do(r, op.GuestSetAside, kind, op.Params{})
 		_, l := r.AttemptBy(r.Exec, op.GuestType(kind), 1)
 		r.Sim.EditGuest(107, map[string]string{"protection": ""})
-		f, err := r.Exec.Fence(t.Context(), l, nil)
-		if err != nil || !f.Confirmed || f.Protection != nil {
-			t.Fatalf("fence: got %+v, %v; want it confirmed, with a protection that stays", f, err)
+		f, err := proxmoxtest.RaiseFence(t.Context(), r.Exec, l)
+		if err != nil || !f.Confirmed || f.Protection == nil {
+			t.Fatalf("fence: got %+v, %v; want it confirmed, with its write of the protection on record", f, err)
 		}
-		lifted, err := r.Exec.LiftFence(t.Context(), l, &op.Fenced{VoidAt: f.VoidAt}, time.Time{})
+		lifted, err := r.Exec.LiftFence(t.Context(), l, &op.Fenced{VoidAt: f.VoidAt, Protection: f.Protection}, time.Time{})
 		if err != nil || lifted.State != host.LeftToPeople {
 			t.Errorf("lift: got %+v, %v", lifted, err)
 		}

@@ -152,7 +152,7 @@ func TestDestroyAndFenceLeavePendingChangesAlone(t *testing.T) {
 	}
 	wantPending(r, err.Error())
 	r.Sim.EditGuest(107, map[string]string{"protection": ""})
-	f, err := r.Exec.Fence(t.Context(), l, nil)
+	f, err := proxmoxtest.RaiseFence(t.Context(), r.Exec, l)
 	if err != nil || f.Confirmed {
 		t.Errorf("fence: got %+v, %v", f, err)
 	}

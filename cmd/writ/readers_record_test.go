@@ -98,7 +98,7 @@ func TestApproversReadTheLastDecline(t *testing.T) {
 
 		w.Sign(again)
 		clocktest.Pass(time.Minute)
-		wantExceptions(w, period.Overruled, "carol declined.*legal hold.*bob approved")
+		wantExceptions(w, period.Overruled, "carol declined.*legal hold.*bob approved", "carol declined.*not today.*bob approved")
 		_, err = w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 105, Name: "web-3", Disks: []string{"local-lvm:1"}})
 		sitetest.NoError(t, err)
 		wantLastNo(w, carol, askDestroy(w, "alice"), "")

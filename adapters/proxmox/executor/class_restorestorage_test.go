@@ -101,6 +101,6 @@ func TestRecoveryRecognisesVerifiedBackup(t *testing.T) {
 	o := r.Order(proxmoxtest.BackupDeletionOf(archive))
 
 	r.Add(r.Sim.VerifyBackup("pve1", archive, "ok"))
-	r.Sim.EditStorage("pbs", func(s *pvesim.Storage) { s.BackupServer.NoPrune = true })
+	r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "imgdel", Stage: cluster.StageFree + "0", Text: "connection reset"})
 	o.Play().Want(t, "none", op.EffectNone, "with the same time")
 }

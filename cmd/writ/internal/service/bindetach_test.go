@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -240,17 +239,16 @@ func TestDetachNeverLiftsFence(t *testing.T) {
 	}
 }
 
-func TestLostDestroyOfGuestInRecycleBinIsTriedAgain(t *testing.T) {
+// The attempt has removed the protection, and the host doesn't show whether a person wanted that too.
+func TestLostDestroyStrandsGuestInRecycleBin(t *testing.T) {
 	withDisks(t, "after the fence", func(s *binSite) {
 		s.removeWorker()
-		o := s.loseDestroy()
-		s.pass(10 * time.Second)
-		s.wantState(bin.GuestStream(105), bin.StateDue, "is tried again")
-		s.wantProtection(true)
-		if r, err := s.service.Desk.Get(s.tb.Context(), loadCaller, o.Nonce); err != nil || r.State != request.StateOpen {
-			s.tb.Errorf("the request is %s, %v; want it open", r.State, err)
+		s.loseDestroy()
+
+		for _, pause := range []time.Duration{10 * time.Second, 15 * time.Minute} {
+			s.pass(pause)
+			s.wantState(bin.GuestStream(105), bin.StateStranded, bin.HiddenKeep)
+			s.wantProtection(true)
 		}
-		s.pass(15 * time.Minute)
-		s.wantOnItsDay("")
 	})
 }
