@@ -86,6 +86,8 @@ type Observed struct {
 
 	// UserVMIDs are the guests that Users names. Never recorded.
 	UserVMIDs []int `json:"-"`
+	// SuspectedUsers are the users of the guest or volume that only count because a read has failed. Never recorded.
+	SuspectedUsers []string `json:"-"`
 
 	// Config is what decides whether a guest can wait, and whether it has changed since. Never recorded.
 	Config ConfigSeen `json:"-"`

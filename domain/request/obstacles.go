@@ -127,10 +127,24 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	if err != nil {
 		return op.Obstacles{op.Obstaclef(fieldUnchecked, "the target can't be read: %v", err)}
 	}
+	if len(found) > 0 && areUsersOnlySuspected(seen) {
+		return op.Obstacles{op.Obstaclef(fieldUnchecked, "a storage can't be read, so it is unclear whether another guest uses the same disks")}
+	}
 	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
 		found = found.Without(op.FieldClones)
 	}
 	return append(d.withFate(ctx, doc, seen, found), d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
+}
+
+// areUsersOnlySuspected reports whether a target has users, all of which only count because a read has failed.
+func areUsersOnlySuspected(seen op.Observed) bool {
+	users := seen.Users
+	if seen.Volume != nil {
+		users = slices.Concat(users, seen.Volume.Users)
+	}
+
+	isCertain := func(user string) bool { return !slices.Contains(seen.SuspectedUsers, user) }
+	return len(users) > 0 && !slices.ContainsFunc(users, isCertain)
 }
 
 // clonesOutsideBin returns the linked clones that keep their template out of the recycle bin. Clones that are already in the bin

@@ -98,6 +98,9 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	v.Users = append(v.Users, inventory.UseTexts(users)...)
 	for _, u := range users {
 		v.Guests = append(v.Guests, u.User())
+		if u.IsSuspected() {
+			seen.SuspectedUsers = append(seen.SuspectedUsers, u.String())
+		}
 	}
 	if v.VMID == 0 {
 		return seen, nil

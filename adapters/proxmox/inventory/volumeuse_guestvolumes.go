@@ -142,6 +142,9 @@ func addUsers(seen *op.Observed, uses []VolumeUse, skipped SkippedGuests) {
 			text += " (" + u.VolID + ")"
 		}
 		seen.Users, seen.UserVMIDs = append(seen.Users, text), append(seen.UserVMIDs, u.Guest.Guest.VMID)
+		if u.IsSuspected() {
+			seen.SuspectedUsers = append(seen.SuspectedUsers, text)
+		}
 	}
 	all, refused := skipped.Texts()
 	seen.Users = slices.Compact(slices.Sorted(slices.Values(seen.Users)))

@@ -22,6 +22,16 @@ type VolumeUse struct {
 	clone        bool        // the guest has a linked clone of it
 }
 
+// fieldNotCompared marks a use that is only suspected, because a read has failed.
+const fieldNotCompared = "comparison"
+
+func failedComparison(err error) op.Obstacle {
+	return op.Obstacle{Field: fieldNotCompared, Text: err.Error()}
+}
+
+// IsSuspected reports whether the use only counts because a failed read couldn't rule it out.
+func (u VolumeUse) IsSuspected() bool { return u.whyUncertain.On(fieldNotCompared) }
+
 // String returns a text such as "qemu/106 scsi1 (as other:107/vm-107-disk-0.raw)".
 func (u VolumeUse) String() string {
 	text := u.Reference.String()
@@ -31,7 +41,7 @@ func (u VolumeUse) String() string {
 		text += " (as " + api.Clip(u.Value) + ")"
 	}
 	if u.whyUncertain.Exists() {
-		text += ", possibly: " + api.ClipTo(u.whyUncertain.String(), api.MaxReason)
+		text += ", possibly: " + api.ClipTo(u.whyUncertain.Text, api.MaxReason)
 	}
 	return text
 }
@@ -212,7 +222,7 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 	if k == maybeSameBacking {
 		switch alike, err := st.similarInSize(ctx, nodeStorage{node, storage}, at); {
 		case err != nil:
-			return true, op.Because(err.Error())
+			return true, failedComparison(err)
 		case !alike:
 			return false, op.Obstacle{}
 		}
@@ -220,7 +230,7 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 	same, err := st.isSame(ctx, nodeStorage{node, storage}, name, at)
 	switch {
 	case err != nil:
-		return true, op.Because(err.Error())
+		return true, failedComparison(err)
 	case same && apart:
 		return true, op.Becausef(
 			"nodes %s and %s list the same: if they share storage %s, mark it as shared; "+
@@ -237,7 +247,7 @@ func (st *Storages) whyDiskMayBeLeft(ctx context.Context, guest nodeStorage, vol
 		_, name, _ := strings.Cut(volid, ":")
 		switch there, err := st.row(ctx, guest, name); {
 		case err != nil:
-			return op.Because(err.Error())
+			return failedComparison(err)
 		case there != nil:
 			return op.Obstacle{}
 		}
