@@ -53,7 +53,11 @@ func decline(w *servicetest.World, by request.Caller, n op.Nonce, reason string)
 
 func wantLastNo(w *servicetest.World, by request.Caller, r request.Request, reason string) {
 	w.T.Helper()
-	no, err := w.Service.Desk.LastNo(w.T.Context(), by, r)
+	all, err := w.Service.Desk.Objections(w.T.Context(), by, r)
+	var no *request.No
+	if len(all) > 0 {
+		no = all[0]
+	}
 	if err != nil || (no == nil) != (reason == "") || (no != nil && no.Reason != reason) {
 		w.T.Errorf("%s reads %+v, %v; want %q", by.Name, no, err, reason)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -37,48 +36,50 @@ func lockObstacle(seen op.Observed) op.Obstacle {
 	return op.Obstaclef(op.FieldLockWait, "the guest is locked (%s). An approved request waits for the lock to go, %s", seen.Lock, then)
 }
 
-// The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
-const alreadyOff = "the guest is already off, so its removal or restore can't follow this shutdown: make a new request"
-
-// holdForGuest reports whether an approved request has to wait for its guest's lock. It also ends a shutdown that its removal
-// or restore can't follow.
+// holdForGuest reports whether an approved request must not be submitted now. Either its guest is locked, or it is a shutdown that
+// has become pointless. Both checks share one read of the guest.
 func (d *Desk) holdForGuest(ctx context.Context, h History, o *op.Op) (bool, error) {
-	n := h.Made.Nonce
-	if entry := d.cachedRequest(n); entry.problem.On(op.FieldLockWait) && d.cfg.Clock.Now().Before(entry.submitAt) {
+	if d.pausesForLock(h.Made.Nonce) {
 		return true, nil
 	}
+
 	next := d.requestAfter(ctx, h.Order)
-	if next.State == "" && !isDeletion(h.Order) {
+	hasNext := next.State != ""
+	if !hasNext && !isDeletion(h.Order) {
 		return false, nil
 	}
-	seen, err := d.keeper.ReadGuestBriefly(ctx, h.Order.Target) // the engine's attempt records an error
-	waits := isDeletion(h.Order) || (isDeletion(next.Order) && next.End == nil)
-	if err == nil && seen.HasTemporaryLock() && waits {
-		why := lockObstacle(seen)
-		if seen.Lock == "backup" {
-			why.Field = op.FieldBackupWait
-		}
-		d.deferSubmit(n, d.cfg.Clock.Now().Add(lockPause))
-		d.hold(ctx, h, o, why)
+
+	seen, err := d.keeper.ReadGuestBriefly(ctx, h.Order.Target)
+	if err != nil {
+		seen = op.Observed{} // that proves nothing, and the engine's attempt records the error
+	}
+
+	servesDeletion := isDeletion(h.Order) || (isDeletion(next.Order) && next.End == nil)
+	switch {
+	case servesDeletion && seen.HasTemporaryLock():
+		d.waitForLock(ctx, h, o, seen)
 		return true, nil
+	case hasNext:
+		return d.cancelIfPointless(ctx, h.Made.Nonce, next, seen)
 	}
-	if next.State == "" {
-		return false, nil
+	return false, nil
+}
+
+// pausesForLock reports whether it is too early for the next look at a request's locked guest.
+func (d *Desk) pausesForLock(n op.Nonce) bool {
+	entry := d.cachedRequest(n)
+	return entry.problem.On(op.FieldLockWait) && d.cfg.Clock.Now().Before(entry.submitAt)
+}
+
+// waitForLock postpones a request, and tells its readers why.
+func (d *Desk) waitForLock(ctx context.Context, h History, o *op.Op, seen op.Observed) {
+	why := lockObstacle(seen)
+	if seen.Lock == "backup" {
+		why.Field = op.FieldBackupWait
 	}
-	why := alreadyOff
-	if err != nil || seen.Status != "stopped" {
-		cause := d.whyBoundToFail(ctx, next)
-		if cause == "" {
-			return false, nil
-		}
-		what := "restore"
-		if isDeletion(next.Order) {
-			what = "removal"
-		}
-		why = "the guest wasn't shut down, because its " + what + " can't run: " + cause
-	}
-	defer d.recheckAll()
-	return true, d.void(ctx, n, bin.ByStop, why)
+
+	d.deferSubmit(h.Made.Nonce, d.cfg.Clock.Now().Add(lockPause))
+	d.hold(ctx, h, o, why)
 }
 
 // withFate tells approvers what a lock, or a guest that is already off, means for their approval.

@@ -162,6 +162,37 @@ func (d *Desk) requestAfter(ctx context.Context, stop signedop.Document) History
 	return History{}
 }
 
+// The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
+const alreadyOff = "the guest is already off, so its removal or restore can't follow this shutdown: make a new request"
+
+// cancelIfPointless voids a shutdown that its removal or restore can't follow, and reports whether it is such a one.
+func (d *Desk) cancelIfPointless(ctx context.Context, stop op.Nonce, next History, seen op.Observed) (bool, error) {
+	why := d.whyPointless(ctx, next, seen)
+	if why == "" {
+		return false, nil
+	}
+
+	defer d.recheckAll() // the next request ends with its shutdown
+	return true, d.void(ctx, stop, bin.ByStop, why)
+}
+
+func (d *Desk) whyPointless(ctx context.Context, next History, seen op.Observed) string {
+	if seen.Status == "stopped" {
+		return alreadyOff
+	}
+
+	cause := d.whyBoundToFail(ctx, next)
+	if cause == "" {
+		return ""
+	}
+
+	what := "restore"
+	if isDeletion(next.Order) {
+		what = "removal"
+	}
+	return "the guest wasn't shut down, because its " + what + " can't run: " + cause
+}
+
 // whyBoundToFail returns why a request wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass
 // between the request and its shutdown, in which the guest and the policy may change.
 func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {

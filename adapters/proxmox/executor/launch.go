@@ -203,6 +203,14 @@ func (x *executor) send(
 	return upid, nil
 }
 
+// deliver sends a mutation, once, and returns the body of the host's answer. An ordinary destroy leaves writ here.
+func (x *executor) deliver(ctx context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
+	if to.delegate != nil {
+		return x.sendThroughDelegate(ctx, to, t, m, as)
+	}
+	return x.host.Send(ctx, x.host.At(t.Node), m, as, x.host.Timeout)
+}
+
 // checkRefusal makes a refusal ambiguous if the host has a task of the attempt: then something in between has
 // delivered the request twice, and this is the answer to the other one. A task of root@pam may be a person's, so a
 // person must decide.

@@ -25,64 +25,114 @@ func delegateOf(a host.Attempt) host.Delegate {
 	return a.Sender.Delegate()
 }
 
-// deliver sends a mutation, or hands it to a program's delegate. It returns the body of the host's answer.
-func (x *executor) deliver(ctx context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
-	at := x.host.At(t.Node)
-	if to.delegate == nil {
-		return x.host.Send(ctx, at, m, as, x.host.Timeout)
-	}
+// sendThroughDelegate hands a mutation to a program's delegate. It returns the body of the host's answer.
+func (x *executor) sendThroughDelegate(ctx context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
 	if err := errors.Join(m.Check(), ctx.Err()); err != nil {
 		return nil, api.NotSent(m, err)
 	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, x.host.Timeout, fmt.Errorf("no result within %s", x.host.Timeout))
-	announced := t.Announced.Request
-	h := host.Handover{Announced: *t.Announced, URL: strings.TrimSuffix(at.URL.String()+announced.Path+"?"+announced.Query, "?")}
-	// A program never gets root's ticket, nor the token for a guest in the recycle bin or for a request that differs from its announcement.
-	if !t.ByRoot && !inBin(t) && m.Request == announced {
-		h.Secret = string(as.Secret)
-	}
-	// The first receiver gets true, and the others wait until it closes the channel. Waiting in a sync.Once would stop a synctest clock.
-	turn := make(chan bool, 1)
-	turn <- true
-	var sent *ownReply
-	h.Send = func(caller context.Context) (string, error) {
-		if <-turn {
-			defer close(turn)
-			sent = x.sendForDelegate(ctx, caller, to, t, m, as)
-			return sent.upid, sent.reported
-		}
-		if sent != nil && sent.reported != nil {
-			return "", sent.reported // so a program that retries still returns the evidence
-		}
-		return "", errors.New("the call was already sent, or its executor has returned")
-	}
-	upid, err := callDelegate(ctx, to.delegate, h)
-	// The program may have left Send to another goroutine. This ends a running Send, waits for it, and disables a later one. Only then
-	// does sent show whether writ's client was used.
+	once := newSingleSend(func(caller context.Context) *ownReply { return x.sendForDelegate(ctx, caller, to, t, m, as) })
+	handover := x.handoverOf(t, m, as)
+	handover.Send = once.send
+
+	upid, err := callDelegate(ctx, to.delegate, handover)
+
+	// The program may have left Send to another goroutine. Only once that has ended does sent show whether writ's client was used.
 	cancel()
-	if <-turn {
-		close(turn)
-	}
+	sent := once.finish()
 
 	if sent != nil && sent.decides(upid, err) {
 		return sent.body, sent.err
 	}
-	// Only Send has the token for a guest in the recycle bin, and lifts its protection. Recovery's fence would protect the guest again,
-	// and so hide that people have removed the protection to keep it.
-	noOtherWay := host.IsDefinite(err) || (err != nil && inBin(t))
-	// From here on, only text leaves this function, so that no error of the program can pass for a refusal by the host. The text goes into
-	// the log and the ledger.
+	return delegateReport{upid: upid, err: err, sent: sent}.result(t, m, handover)
+}
+
+// handoverOf returns what a program learns about the call.
+func (x *executor) handoverOf(t Attempt, m api.Mutation, as *api.Credential) host.Handover {
+	announced := t.Announced.Request
+	address := x.host.At(t.Node).URL.String() + announced.Path + "?" + announced.Query
+	handover := host.Handover{Announced: *t.Announced, URL: strings.TrimSuffix(address, "?")}
+
+	// A program never gets root's ticket, nor the token for a guest in the recycle bin or for a request that differs from its announcement.
+	if !t.ByRoot && !inBin(t) && m.Request == announced {
+		handover.Secret = string(as.Secret)
+	}
+	return handover
+}
+
+// A singleSend lets a delegate send the call at most once, and only until finish. It works like a sync.Once, but waiting in one of those
+// would stop the clock of a synctest bubble.
+type singleSend struct {
+	do    func(context.Context) *ownReply
+	first chan bool // the first receiver gets true, and the others wait until it closes the channel
+	reply *ownReply // set before that
+}
+
+func newSingleSend(do func(context.Context) *ownReply) *singleSend {
+	s := &singleSend{do: do, first: make(chan bool, 1)}
+	s.first <- true
+	return s
+}
+
+// send is host.Handover.Send.
+func (s *singleSend) send(caller context.Context) (upid string, _ error) {
+	isFirst := <-s.first
+	if isFirst {
+		defer close(s.first)
+		s.reply = s.do(caller)
+		return s.reply.upid, s.reply.reported
+	}
+
+	if s.reply != nil && s.reply.reported != nil {
+		return "", s.reply.reported // so a program that retries still returns the evidence
+	}
+	return "", errors.New("the call was already sent, or its executor has returned")
+}
+
+// finish waits for a running send, and disables a later one. It returns nil if there was none.
+func (s *singleSend) finish() *ownReply {
+	isFirst := <-s.first
+	if isFirst {
+		close(s.first)
+	}
+	return s.reply
+}
+
+// A delegateReport is what a delegate has returned, when writ's own reply doesn't decide the launch.
+type delegateReport struct {
+	upid string
+	err  error
+	sent *ownReply // nil if the delegate didn't call Send
+}
+
+// result converts the report to the host's answer. All errors but the first are ambiguous, and leave the op to recovery.
+//
+// Only the text of the program's error is kept, so that it can't pass for a refusal by the host. That text goes into the log and the
+// ledger, so it must not hold the secret.
+func (r delegateReport) result(t Attempt, m api.Mutation, handover host.Handover) ([]byte, error) {
 	switch {
-	case noOtherWay && upid == "" && (sent == nil || !sent.tried):
-		return nil, withheld(m, &host.WithheldError{Why: "the program's executor: " + h.Redact(err.Error())})
-	case err != nil:
-		return nil, errors.New("the program's executor: " + h.Redact(err.Error()))
-	case upid == "" && sent != nil:
-		return nil, fmt.Errorf("the program's executor ignored an error: %v", sent.reported)
-	case upid == "" && t.TaskType != "":
+	case r.provesNothingSent(t):
+		return nil, withheld(m, &host.WithheldError{Why: "the program's executor: " + handover.Redact(r.err.Error())})
+	case r.err != nil:
+		return nil, errors.New("the program's executor: " + handover.Redact(r.err.Error()))
+	case r.upid == "" && r.sent != nil:
+		return nil, fmt.Errorf("the program's executor ignored an error: %v", r.sent.reported)
+	case r.upid == "" && t.TaskType != "":
 		return nil, errors.New("the program's executor returned no UPID")
 	}
-	return json.Marshal(map[string]string{"data": h.Redact(upid)})
+	return json.Marshal(map[string]string{"data": handover.Redact(r.upid)})
+}
+
+// provesNothingSent reports whether the delegate has failed before any request left.
+func (r delegateReport) provesNothingSent(t Attempt) bool {
+	sendTried := r.sent != nil && r.sent.tried
+	if r.err == nil || r.upid != "" || sendTried {
+		return false
+	}
+
+	// Only Send has the token for a guest in the recycle bin, so the program had no other way. For other guests, it must say so.
+	return inBin(t) || host.IsDefinite(r.err)
 }
 
 // withheld is like api.NotSent, but keeps the type of its cause, which must not come from the program.
@@ -105,14 +155,16 @@ type ownReply struct {
 func (x *executor) sendForDelegate(ctx, caller context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) *ownReply {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(caller, cancel)()
-	r := new(ownReply)
-	if err := caller.Err(); err != nil {
-		r.err = withheld(m, &host.WithheldError{Why: "the program's executor: " + err.Error()})
-	} else if r.err = to.beforeSend(ctx, m); r.err == nil {
-		r.tried = true
-		r.body, r.err = x.host.Send(ctx, x.host.At(t.Node), m, as, x.host.Timeout)
+	stopWatching := context.AfterFunc(caller, cancel)
+	defer stopWatching()
+
+	if err := to.beforeSend(ctx, caller, m); err != nil {
+		return &ownReply{err: err, reported: err}
 	}
+
+	r := &ownReply{tried: true}
+	r.body, r.err = x.host.Send(ctx, x.host.At(t.Node), m, as, x.host.Timeout)
+
 	r.reported = r.err
 	if r.err == nil && t.TaskType != "" {
 		r.upid, r.reported = readUPID(r.body, x.driver.On(t.Target).NothingToDo, t)
@@ -120,7 +172,12 @@ func (x *executor) sendForDelegate(ctx, caller context.Context, to delegation, t
 	return r
 }
 
-func (d delegation) beforeSend(ctx context.Context, m api.Mutation) error {
+// beforeSend checks the target again, and prepares it. After an error, nothing was sent.
+func (d delegation) beforeSend(ctx, caller context.Context, m api.Mutation) error {
+	if err := caller.Err(); err != nil {
+		return withheld(m, &host.WithheldError{Why: "the program's executor: " + err.Error()})
+	}
+
 	if d.check != nil {
 		switch err := d.check(ctx); {
 		case ctx.Err() != nil: // err would blame whatever was read last
@@ -129,6 +186,7 @@ func (d delegation) beforeSend(ctx context.Context, m api.Mutation) error {
 			return withheld(m, err)
 		}
 	}
+
 	if err := d.prepare(ctx); err != nil {
 		return api.NotSent(m, err)
 	}
@@ -159,6 +217,7 @@ func callDelegate(ctx context.Context, to host.Delegate, h host.Handover) (strin
 		}()
 		upid, err = to(ctx, h)
 	}()
+
 	select {
 	case <-done:
 		return upid, err

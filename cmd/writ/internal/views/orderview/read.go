@@ -2,6 +2,7 @@ package orderview
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -21,13 +22,11 @@ func Reader(runner *projections.Runner, ledger eventstore.Reader) func(context.C
 		if !runner.Lag().CaughtUp {
 			return nil
 		}
-		_ = runner.Read(ctx, func(view projections.ViewReader, applied eventstore.Cursor) (err error) {
-			changed, missing := make(map[string]bool), 0
-			for e, err := range ledger.ReadAll(ctx, applied, View{}.Filter()) {
-				if missing++; err != nil || missing > maxMissing {
-					return err
-				}
-				changed[string(e.Stream)] = true
+
+		_ = runner.Read(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
+			changed, err := changedAfter(ctx, ledger, applied)
+			if err != nil {
+				return err
 			}
 			found, err = readUnchanged(ctx, view, nonces, changed)
 			return err
@@ -36,23 +35,63 @@ func Reader(runner *projections.Runner, ledger eventstore.Reader) func(context.C
 	}
 }
 
-// readUnchanged returns the stored orders that depend on none of the changed streams.
-func readUnchanged(ctx context.Context, view projections.Getter, nonces []op.Nonce, changed map[string]bool) (map[op.Nonce]request.Ended, error) {
-	found, known := make(map[op.Nonce]request.Ended), map[string]guestRow{"": {}}
-	hasChanged := func(n op.Nonce) bool { return changed[n.Stream()] || changed[request.StreamPrefix+string(n)] }
-	for _, n := range nonces {
-		row, err := projections.Row[orderRow](ctx, view, orders+string(n))
-		if _, isKnown := known[row.Guest]; err == nil && !isKnown {
-			known[row.Guest], err = readGuest(ctx, view, row.Guest)
-		}
+// changedStreams are the streams with events that the view lacks.
+type changedStreams map[string]bool
+
+func changedAfter(ctx context.Context, ledger eventstore.Reader, applied eventstore.Cursor) (changedStreams, error) {
+	changed := make(changedStreams)
+	missing := 0
+	for e, err := range ledger.ReadAll(ctx, applied, View{}.Filter()) {
 		if err != nil {
 			return nil, err
 		}
-		isOutdated := hasChanged(n) || slices.ContainsFunc(row.Peers, hasChanged) || changed[row.Guest] || changed[op.BinStream(row.Stay)]
-		if guest := known[row.Guest]; row.Ended != nil && !isOutdated && !guest.Corrupt {
-			row.Ended.Guest = guest.Guest
-			found[n] = *row.Ended
+		if missing == maxMissing {
+			return nil, errors.New("the view is far behind the ledger")
 		}
+
+		missing++
+		changed[string(e.Stream)] = true
+	}
+	return changed, nil
+}
+
+// outdate reports whether an order's stored status depends on one of the streams.
+func (changed changedStreams) outdate(n op.Nonce, row orderRow) bool {
+	ordersChanged := changed.includeOrder(n) || slices.ContainsFunc(row.Peers, changed.includeOrder)
+	waitChanged := changed[row.Guest] || changed[op.BinStream(row.Stay)]
+	return ordersChanged || waitChanged
+}
+
+func (changed changedStreams) includeOrder(n op.Nonce) bool {
+	return changed[n.Stream()] || changed[request.StreamPrefix+string(n)]
+}
+
+// readUnchanged returns the stored orders that depend on none of the changed streams.
+func readUnchanged(
+	ctx context.Context, view projections.Getter, nonces []op.Nonce, changed changedStreams,
+) (map[op.Nonce]request.Ended, error) {
+	found := make(map[op.Nonce]request.Ended)
+	guestsRead := make(map[string]guestRow) // many orders share a VMID
+	for _, n := range nonces {
+		row, err := projections.Row[orderRow](ctx, view, orders+string(n))
+		if err != nil {
+			return nil, err
+		}
+
+		guest, wasRead := guestsRead[row.Guest]
+		if row.Guest != "" && !wasRead {
+			guest, err = readGuest(ctx, view, row.Guest)
+			if err != nil {
+				return nil, err
+			}
+			guestsRead[row.Guest] = guest
+		}
+
+		if row.Ended == nil || guest.Corrupt || changed.outdate(n, row) {
+			continue
+		}
+		row.Ended.Guest = guest.Guest
+		found[n] = *row.Ended
 	}
 	return found, nil
 }

@@ -13,17 +13,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// lastNoTimeout limits how long reading the earlier orders can delay an approver.
-const lastNoTimeout = 3 * time.Second
-
-// LastNo returns the first of a request's [Desk.Objections], or nil.
-func (d *Desk) LastNo(ctx context.Context, by Caller, r Request) (last *No, _ error) {
-	all, err := d.Objections(ctx, by, r)
-	if len(all) > 0 {
-		last = all[0]
-	}
-	return last, err
-}
+// objectionsTimeout limits how long reading the earlier orders can delay an approver.
+const objectionsTimeout = 3 * time.Second
 
 // Objections returns the open objections to a request that the caller may read, as [Proposal.Objections] sorts them.
 // A keep by writ itself comes last, so that it hides none. With an error, Objections returns those that it has found.
@@ -32,30 +23,29 @@ func (d *Desk) Objections(ctx context.Context, by Caller, r Request) ([]*No, err
 	if err != nil || doc.Target.Owner() == 0 {
 		return nil, err
 	}
-	nonces, unlisted := d.earlierOrders(ctx, doc.Target)
-	ctx, cancel := context.WithTimeout(ctx, lastNoTimeout)
+	earlier, unlisted := d.earlierOrders(ctx, doc.Target)
+
+	ctx, cancel := context.WithTimeout(ctx, objectionsTimeout)
 	defer cancel()
 	s := noSearch{desk: d, by: by, proposal: Proposal{Document: doc, RequestedAt: r.MadeAt}}
+
 	s.addKeeps(ctx, bin.GuestStream(doc.Target.Owner()))
-	for _, n := range nonces {
-		if in := s.readOrder(ctx, n); in != nil {
-			s.add(in.Decline())
-		}
-	}
+	s.addDeclines(ctx, earlier)
 	if doc.Target.Guest == nil {
 		s.addKeeps(ctx, bin.StreamOf(doc.Target))
-		s.dropEndedBy(ctx, nonces)
+		s.dropEndedBy(ctx, earlier)
 	}
-	if len(s.found) > 0 {
-		since, err := d.cfg.OnGuest(ctx, doc.Target.Owner(), slices.MinFunc(s.found, oldestFirst).At)
-		s.failed(err)
-		s.dropEndedBy(ctx, since)
+	s.dropEndedOnGuest(ctx, doc.Target.Owner())
+
+	return withOwnKeepLast(s.proposal.Objections(s.found)), errors.Join(s.err, unlisted)
+}
+
+func withOwnKeepLast(all []*No) []*No {
+	i := slices.IndexFunc(all, func(no *No) bool { return no.By == "" })
+	if i < 0 {
+		return all
 	}
-	all := s.proposal.Objections(s.found)
-	if i := slices.IndexFunc(all, func(no *No) bool { return no.By == "" }); i >= 0 {
-		all = slices.Concat(all[:i], all[i+1:], all[i:i+1])
-	}
-	return all, errors.Join(s.err, unlisted)
+	return slices.Concat(all[:i], all[i+1:], all[i:i+1])
 }
 
 // earlierOrders lists the void orders for a guest. No view lists the ops on a volume, so it lists the newest requests for its owner.
@@ -63,11 +53,13 @@ func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, erro
 	if t.Guest != nil && d.cfg.OpsIn != nil {
 		return d.cfg.OpsIn(ctx, op.StateVoided, t.Guest.VMID, time.Time{})
 	}
+
 	q := Query{Guest: strconv.Itoa(t.Owner()), Limit: MaxPage}
 	newest, next, err := d.Nonces(ctx, q)
 	if err != nil || next == "" {
 		return newest, err
 	}
+
 	q.State = StateWithdrawn
 	withdrawn, _, err := d.Nonces(ctx, q)
 	return append(withdrawn, newest...), err
@@ -82,11 +74,7 @@ type noSearch struct {
 	err      error // the first
 }
 
-// failed notes an error, and reports whether there is one.
-func (s *noSearch) failed(err error) bool {
-	s.err = cmp.Or(s.err, err)
-	return err != nil
-}
+func (s *noSearch) noteError(err error) { s.err = cmp.Or(s.err, err) }
 
 func (s *noSearch) add(no *No) {
 	if no != nil && no.opposes(s.proposal) {
@@ -94,21 +82,37 @@ func (s *noSearch) add(no *No) {
 	}
 }
 
+func (s *noSearch) addDeclines(ctx context.Context, orders []op.Nonce) {
+	for _, n := range orders {
+		in, visible, err := s.readOrder(ctx, n)
+		s.noteError(err)
+		if visible {
+			s.add(in.Decline())
+		}
+	}
+}
+
 // addKeeps reads the events of a guest or volume, because its state only has the newest keep.
 func (s *noSearch) addKeeps(ctx context.Context, stream string) {
 	g, err := s.desk.keeper.Load(ctx, stream)
-	if s.failed(err) || len(g.Keeps) == 0 {
+	s.noteError(err)
+	if err != nil || len(g.Keeps) == 0 {
 		return
 	}
+
 	guest := bin.IdentityIn(s.proposal.Document)
 	last := lastKeep(g.Keeps, guest)
-	if last != nil && !bin.IsCaller(last.By) && s.by.ReadsAll && !bin.IsVolumeStream(stream) {
+	keptByWrit := last != nil && !bin.IsCaller(last.By)
+	if keptByWrit && s.by.ReadsAll && !bin.IsVolumeStream(stream) {
 		s.add(&No{Kept: true, At: last.At, Reason: last.Reason, Guest: guest})
 	}
+
 	for rec, err := range s.desk.cfg.Store.ReadStream(ctx, eventstore.StreamID(stream), 0) {
-		if s.failed(err) || rec.Type != bin.TypeKept {
+		s.noteError(err)
+		if err != nil || rec.Type != bin.TypeKept {
 			continue
 		}
+
 		no := s.readKeep(ctx, rec.Data)
 		if no != nil && last != nil && last.Revision == uint64(rec.Revision) {
 			no.Guest = guest // the newest keep follows its guest to a new identity
@@ -120,16 +124,21 @@ func (s *noSearch) addKeeps(ctx context.Context, stream string) {
 // readKeep returns the no in a GuestKept, or nil. Requesters may only read the keep that has ended their own request.
 func (s *noSearch) readKeep(ctx context.Context, data []byte) *No {
 	e, err := bin.Decode(bin.TypeKept, data)
+	s.noteError(err)
 	kept, ok := e.(*bin.Kept)
-	if s.failed(err) || !ok {
+	if err != nil || !ok {
 		return nil
 	}
-	in := s.readOrder(ctx, kept.Request)
-	if in == nil {
+
+	in, visible, err := s.readOrder(ctx, kept.Request)
+	s.noteError(err)
+	if !visible {
 		return nil
 	}
+
 	void := in.Op.Voided
-	if endedIt := void != nil && void.VoidedBy == kept.By && void.Reason == kept.Reason; !endedIt && !s.by.ReadsAll {
+	endedRequest := void != nil && void.VoidedBy == kept.By && void.Reason == kept.Reason
+	if !endedRequest && !s.by.ReadsAll {
 		return nil
 	}
 	return in.Keep(kept)
@@ -141,21 +150,37 @@ func lastKeep(keeps []bin.Keep, guest bin.Identity) *bin.Keep {
 	return bin.Covering(slices.DeleteFunc(slices.Clone(keeps), others), guest)
 }
 
-// readOrder returns the streams of an order that the caller may read; nil for any other.
-func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) *Streams {
-	o, err := s.desk.loadOp(ctx, n)
-	if s.failed(err) {
-		return nil
+// readOrder returns the streams of an order, and whether the caller may read them. After an error, it may not.
+func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) (in Streams, visible bool, err error) {
+	in.Op, err = s.desk.loadOp(ctx, n)
+	if err != nil {
+		return in, false, err
 	}
-	in := Streams{Op: o}
+
 	in.Request, err = Load(ctx, s.desk.cfg.Store, n)
-	if index, ok := s.desk.cfg.Requests.(Index); ok && err == nil && in.Request.Made == nil {
+	if err != nil {
+		return in, false, err
+	}
+	if in.Request.Made != nil {
+		return in, s.by.mayRead(in.Request), nil
+	}
+
+	if index, ok := s.desk.cfg.Requests.(Index); ok {
 		in.Call, err = index.Call(ctx, n)
 	}
-	if visible := s.by.ReadsAll || (in.Request.Made != nil && s.by.owns(in.Request)); s.failed(err) || !visible {
-		return nil
+	return in, s.by.ReadsAll && err == nil, err
+}
+
+// dropEndedOnGuest removes the nos that a later op on their guest has ended.
+func (s *noSearch) dropEndedOnGuest(ctx context.Context, vmid int) {
+	if len(s.found) == 0 {
+		return
 	}
-	return &in
+
+	oldest := slices.MinFunc(s.found, oldestFirst)
+	later, err := s.desk.cfg.OnGuest(ctx, vmid, oldest.At)
+	s.noteError(err)
+	s.dropEndedBy(ctx, later)
 }
 
 // dropEndedBy removes the nos that one of some ops has ended.
@@ -164,8 +189,12 @@ func (s *noSearch) dropEndedBy(ctx context.Context, ops []op.Nonce) {
 		if len(s.found) == 0 {
 			return
 		}
-		if o, err := s.desk.loadOp(ctx, n); !s.failed(err) && o.State == op.StateSucceeded {
-			s.found = slices.DeleteFunc(s.found, func(no *No) bool { return no.At.Before(o.Since) && no.EndsWith(o.Started.Intent) })
+
+		o, err := s.desk.loadOp(ctx, n)
+		s.noteError(err)
+		if err != nil || o.State != op.StateSucceeded {
+			continue
 		}
+		s.found = slices.DeleteFunc(s.found, func(no *No) bool { return no.At.Before(o.Since) && no.EndsWith(o.Started.Intent) })
 	}
 }
