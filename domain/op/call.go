@@ -45,19 +45,24 @@ func (p Params) ParseCall() (Call, error) {
 			continue
 		}
 		if c.Topic == "" || hasRequiredValues(listed, p.Form) {
-			c.Call, c.Named = listed, named
+			c.Call = listed
+			c.Named = named
 		}
 	}
 	if c.Topic == "" {
 		return Call{}, FieldErrorf("params.call", "%q is not a call that people can approve", clip(p.Call))
 	}
+
 	var err error
-	if c.Form, err = parseForm(p.Form); err != nil {
+	c.Form, err = parseForm(p.Form)
+	if err != nil {
 		return Call{}, FieldErrorf("params.form", "%w", err)
 	}
-	if c.Old, err = parseForm(p.Old); err != nil {
+	c.Old, err = parseForm(p.Old)
+	if err != nil {
 		return Call{}, FieldErrorf("params.old", "%w", err)
 	}
+
 	if err := c.checkForm(); err != nil {
 		return Call{}, FieldErrorf("params.form", "%w", err)
 	}
@@ -83,12 +88,15 @@ var (
 // fitPath returns the values in a path. None of them needs escaping, so the host reads the path as signers do.
 func fitPath(template, path string) (map[string]string, bool) {
 	names := strings.Split(template, "/")
-	parts, named := strings.SplitN(path, "/", len(names)), make(map[string]string)
+	parts := strings.SplitN(path, "/", len(names))
+	named := make(map[string]string)
 	if len(parts) != len(names) {
 		return nil, false
 	}
+
 	for i, name := range names {
-		part, valid := parts[i], false
+		part := parts[i]
+		valid := false
 		switch name {
 		case "{node}":
 			valid = CheckNodeName(part) == nil && part != "localhost"
@@ -107,6 +115,7 @@ func fitPath(template, path string) (map[string]string, bool) {
 				continue
 			}
 		}
+
 		if !valid {
 			return nil, false
 		}
@@ -138,6 +147,7 @@ func parseForm(text string) (url.Values, error) {
 	case err != nil || form.Encode() != text:
 		return nil, errors.New("not URL-encoded and sorted by name")
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(form)) {
 		if !formName.MatchString(name) {
 			return nil, fmt.Errorf("%q is not the name of a parameter", clip(name))
@@ -152,12 +162,14 @@ func (c Call) checkForm() error {
 			return fmt.Errorf("%s: missing", name)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.Form)) {
 		_, must := c.Must[name]
 		_, may := c.May[name]
 		_, inPath := c.Named[name]
 		neverAllowed := inPath || name == "digest" || name == "skiplock"
 		allowed := must || may || c.Open
+
 		switch only, values := c.Must[name]+c.May[name], c.Form[name]; {
 		case neverAllowed || !allowed:
 			return fmt.Errorf("%s: people can't approve it together with this change: send it in a call of its own", name)
@@ -258,6 +270,7 @@ func (c Call) MayCover(vmid int) bool {
 	setsAll := cmp.Or(c.Form.Get("all"), "0") != "0"
 	selectsOtherwise := c.Form.Has("exclude") || c.Form.Get("pool") != "" || setsAll
 	selectsAll := cmp.Or(c.Setting("all"), "0") != "0"
+
 	switch {
 	case c.Form.Has("vmid") && !selectsOtherwise:
 		return slices.Contains(vmidsIn(c.Form["vmid"]), vmid)
@@ -275,6 +288,7 @@ func (i Intent) checkCall() error {
 	if err != nil {
 		return err
 	}
+
 	want := c.Target()
 	want.Node = cmp.Or(want.Node, i.Target.Node)
 	if !want.Equal(i.Target) {

@@ -48,6 +48,7 @@ func (c Call) Changes() []string {
 			all = append(all, name+": "+shownValue(now))
 		}
 	}
+
 	if len(unknown) > 0 {
 		all = append(all, "removed, if set: "+strings.Join(unknown, ", "))
 	}
@@ -75,6 +76,7 @@ func (p Params) CallTitle() string {
 	if p.Call == "" {
 		return ""
 	}
+
 	c, err := p.ParseCall()
 	if err != nil {
 		return ""

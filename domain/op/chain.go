@@ -57,6 +57,7 @@ func (t Tail) Seal(ledger, stream, correlation, typ string, data []byte) (Record
 		Type:     typ,
 		Data:     data,
 	}
+
 	meta := Metadata{
 		Schema:      Schema,
 		Correlation: correlation,
@@ -64,9 +65,11 @@ func (t Tail) Seal(ledger, stream, correlation, typ string, data []byte) (Record
 		Chain:       Chain(ledger, stream, t.Next, typ, data, t.Chain),
 	}
 	var err error
-	if rec.Metadata, err = Marshal(meta); err != nil {
+	rec.Metadata, err = Marshal(meta)
+	if err != nil {
 		return Record{}, Tail{}, fmt.Errorf("seal %s: %w", typ, err)
 	}
+
 	return rec, Tail{Next: t.Next + 1, Last: rec.ID, Chain: meta.Chain}, nil
 }
 
@@ -84,18 +87,21 @@ func (t Tail) Check(ledger, stream string, rec Record) (Tail, error) {
 	corrupt := func(format string, args ...any) (Tail, error) {
 		return Tail{}, &CorruptStreamError{Stream: stream, Revision: rec.Revision, Why: fmt.Sprintf(format, args...)}
 	}
+
 	if rec.Revision != t.Next {
 		return corrupt("got revision %d, want %d: events were deleted or truncated", rec.Revision, t.Next)
 	}
 	if want := EventID(stream, rec.Revision, rec.Type, rec.Data); rec.ID != want {
 		return corrupt("event id %s does not match the event's place and bytes", rec.ID)
 	}
+
 	next := Tail{Next: rec.Revision + 1, Last: rec.ID, Chain: Chain(ledger, stream, rec.Revision, rec.Type, rec.Data, t.Chain)}
 	nonce, ofOp := NonceOfStream(stream)
 	isAsSealed := ofOp && t.isUsualMetadata(rec.Metadata, nonce, next.Chain)
 	if isAsSealed {
 		return next, nil
 	}
+
 	var meta Metadata
 	if err := Unmarshal(rec.Metadata, &meta); err != nil {
 		return corrupt("metadata: %s", clipError(err))
@@ -106,6 +112,7 @@ func (t Tail) Check(ledger, stream string, rec Record) (Tail, error) {
 	if meta.Chain != next.Chain {
 		return corrupt("broken chain: %s recorded, %s computed", meta.Chain, next.Chain)
 	}
+
 	// The chain doesn't cover these two. A reader that follows them instead of the stream must not end up
 	// in another operation.
 	if meta.Causation != t.causation() {
@@ -158,6 +165,7 @@ func (e *CorruptStreamError) Error() string {
 	if n, ok := strings.CutPrefix(e.Stream, StreamPrefix); ok {
 		name = StreamPrefix + Nonce(n).Short()
 	}
+
 	if e.Newer {
 		return fmt.Sprintf("a newer writ has written stream %s at revision %d, so upgrade this one: %s", name, e.Revision, e.Why)
 	}

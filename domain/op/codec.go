@@ -47,6 +47,7 @@ func Decode(typ string, data []byte) (Event, error) {
 	default:
 		return nil, fmt.Errorf("%w %q", ErrUnknownEvent, clip(typ))
 	}
+
 	if err := Unmarshal(data, e); err != nil {
 		return nil, newDecodeError(typ, err)
 	}

@@ -83,6 +83,7 @@ func (o *Op) fence(e *Fenced) error {
 		}
 		o.FoundUnprotected = true
 	}
+
 	o.Fenced = e
 	return nil
 }
@@ -91,6 +92,7 @@ func (o *Op) release(e *FenceReleased) error {
 	if !o.FenceStands() {
 		return errors.New("there is no fence to release")
 	}
+
 	o.Released = e
 	return nil
 }

@@ -68,6 +68,7 @@ func Fold(ledger string, n Nonce, records iter.Seq2[Record, error]) (Op, error) 
 			break
 		}
 	}
+
 	if o == nil {
 		return New(ledger, n), failed
 	}
@@ -95,21 +96,25 @@ func (d DecodedRecord) Event() Event { return d.event }
 
 // ApplyDecoded is Apply for a record that is already decoded.
 func (o *Op) ApplyDecoded(d DecodedRecord) error {
-	stream, rec := o.Nonce.Stream(), d.record
+	stream := o.Nonce.Stream()
+	rec := d.record
 	tail, err := o.Tail.Check(o.Ledger, stream, rec)
 	if err != nil {
 		return err
 	}
+
 	corrupt := func(why string) error {
 		return &CorruptStreamError{Stream: stream, Revision: rec.Revision, Why: why, Newer: IsOfNewerVersion(d.err)}
 	}
 	if d.err != nil {
 		return corrupt(d.err.Error())
 	}
+
 	next := *o
 	if err := next.happen(d.event); err != nil {
 		return corrupt(err.Error())
 	}
+
 	next.Tail = tail
 	*o = next
 	return nil
@@ -123,10 +128,12 @@ func (o *Op) Propose(e Event) (Record, Op, error) {
 	if err := next.happen(e); err != nil {
 		return Record{}, Op{}, fmt.Errorf("propose %s for %s: %w", e.Type(), o.Nonce.Short(), err)
 	}
+
 	data, err := Marshal(e)
 	if err != nil {
 		return Record{}, Op{}, fmt.Errorf("propose %s for %s: %w", e.Type(), o.Nonce.Short(), err)
 	}
+
 	rec, tail, err := o.Tail.Seal(o.Ledger, o.Nonce.Stream(), string(o.Nonce), e.Type(), data)
 	next.Tail = tail
 	return rec, next, err
@@ -142,6 +149,7 @@ func (o *Op) happen(e Event) error {
 	if err := o.checkHeader(e, h); err != nil {
 		return err
 	}
+
 	switch e := e.(type) {
 	case *Started:
 		if err := o.begin(e); err != nil {
@@ -174,7 +182,9 @@ func (o *Op) happen(e Event) error {
 			return err
 		}
 	}
-	o.State, o.Since = to, h.At
+
+	o.State = to
+	o.Since = h.At
 	return nil
 }
 
@@ -192,9 +202,13 @@ func (o *Op) begin(e *Started) error {
 	if e.Class != e.Intent.Class || !e.Target.Equal(e.Intent.Target) {
 		return errors.New("class or target differs from the intent")
 	}
-	o.Payload, o.Pinned = e.PayloadSHA256, true
-	o.Attempt, o.OpID = e.Attempt, e.OpID
+
+	o.Payload = e.PayloadSHA256
+	o.Pinned = true
+	o.Attempt = e.Attempt
+	o.OpID = e.OpID
 	o.Started = e
+
 	o.Launching = nil
 	o.Running = nil
 	o.Succeeded = nil
@@ -216,6 +230,7 @@ func (o *Op) checkHeader(e Event, h *Header) error {
 	if h.At.Before(o.Since) {
 		return fmt.Errorf("at: %s is before the previous event, %s", h.At, o.Since)
 	}
+
 	_, starts := e.(*Started)
 	_, voids := e.(*Voided)
 	want := o.Attempt
@@ -225,6 +240,7 @@ func (o *Op) checkHeader(e Event, h *Header) error {
 	if h.Attempt != want {
 		return fmt.Errorf("got attempt %d, want %d", h.Attempt, want)
 	}
+
 	if starts || voids {
 		return nil // begin checks the rest, and a writ can be revoked by its nonce alone
 	}

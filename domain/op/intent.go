@@ -15,7 +15,8 @@ type Intent struct {
 
 // Clone returns a deep copy.
 func (i Intent) Clone() Intent {
-	i.Target, i.Params = i.Target.Clone(), i.Params.Clone()
+	i.Target = i.Target.Clone()
+	i.Params = i.Params.Clone()
 	return i
 }
 
@@ -35,9 +36,11 @@ func (i Intent) Check() error {
 	if err := i.Target.check(); err != nil {
 		return err
 	}
+
 	if i.About().CarriesCall {
 		return cmp.Or(i.Params.check(i.Class, i.Target), i.checkCall())
 	}
+
 	if err := i.checkTarget(); err != nil {
 		return err
 	}
@@ -46,7 +49,8 @@ func (i Intent) Check() error {
 
 // checkTarget rejects a target that the class can't act on, or that names more than the class acts on.
 func (i Intent) checkTarget() error {
-	d, on := i.About(), i.Target.Kind()
+	d := i.About()
+	on := i.Target.Kind()
 	for _, x := range []struct {
 		name  string
 		given bool
@@ -61,6 +65,7 @@ func (i Intent) checkTarget() error {
 		for k := range d.Requests {
 			must = must || x.acts(k)
 		}
+
 		switch {
 		case must && !x.given:
 			return FieldErrorf("target."+x.name, "missing, class %s requires it", i.Class)
@@ -68,6 +73,7 @@ func (i Intent) checkTarget() error {
 			return FieldErrorf("target."+x.name, "class %s does not accept it with this target: remove it", i.Class)
 		}
 	}
+
 	if !d.ActsOn(on) {
 		return FieldErrorf("target.guest.type", "class %s does not act on a %s", i.Class, on)
 	}

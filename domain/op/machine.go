@@ -135,6 +135,7 @@ func transitions() fsm.Events {
 		}
 		return names
 	}
+
 	return fsm.Events{
 		{Name: string(OnStarted), Src: src(Absent, StateFailedClean), Dst: StateStarted.String()},
 		{Name: string(OnLaunching), Src: src(StateStarted), Dst: StateLaunching.String()},
@@ -161,6 +162,7 @@ func askMachine() map[question]State {
 	for _, s := range States() {
 		byName[s.String()] = s
 	}
+
 	answers := make(map[question]State)
 	for _, s := range States() {
 		for _, on := range Triggers() {

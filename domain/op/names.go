@@ -12,6 +12,7 @@ func CheckNodeName(s string) error {
 	if s == "" || len(s) > 63 {
 		return fmt.Errorf("%q is not a node name: 1 to 63 characters are required", clip(s))
 	}
+
 	for i := range len(s) {
 		c := s[i]
 		inner := i > 0 && i < len(s)-1
@@ -29,6 +30,7 @@ func CheckStorageName(s string) error {
 	if len(s) < 2 || len(s) > 100 {
 		return fmt.Errorf("%q is not a storage name: 2 to 100 characters are required", clip(s))
 	}
+
 	for i := range len(s) {
 		c := s[i]
 		inner := i > 0 && i < len(s)-1
@@ -55,6 +57,7 @@ func CheckVolumeID(s string) error {
 	if err := CheckStorageName(storage); err != nil {
 		return err
 	}
+
 	for i := range len(name) {
 		c := name[i]
 		if !isAlphanumeric(c) && strings.IndexByte("-_.+=@:/", c) < 0 {
@@ -62,6 +65,7 @@ func CheckVolumeID(s string) error {
 				"Rename the file on the node with mv; pvesm path shows where it is", clip(s))
 		}
 	}
+
 	for part := range strings.SplitSeq(name, "/") {
 		if part == "" || part == "." || part == ".." {
 			return fmt.Errorf("%q is not a volume id: a part of its path is empty, \".\" or \"..\"", clip(s))
@@ -76,6 +80,7 @@ func checkDisk(s string) error {
 	if !ok || len(s) > 64 {
 		return fmt.Errorf("%q is not the path of a device, such as /dev/sdb", clip(s))
 	}
+
 	for part := range strings.SplitSeq(name, "/") {
 		if part == "" {
 			return fmt.Errorf("%q is not the path of a device: it has an empty part", clip(s))
@@ -95,6 +100,7 @@ func CheckSnapshotName(s string) error {
 	if len(s) < 2 || len(s) > 40 || s == "current" {
 		return fmt.Errorf("%q is not a snapshot name: 2 to 40 characters are required, and \"current\" is reserved", clip(s))
 	}
+
 	for i := range len(s) {
 		c := s[i]
 		allowed := isLetter(c)
@@ -185,6 +191,7 @@ func parseHex(dst, text []byte) error {
 			return fmt.Errorf("byte %d is not a lower-case hex digit", i)
 		}
 	}
+
 	_, err := hex.Decode(dst, text)
 	return err
 }

@@ -288,6 +288,7 @@ func (o Observed) ForRecord(in Intent, from, until time.Time) Observed {
 	if o.NodeTime >= from.Unix()-2 && o.NodeTime <= until.Unix()+1 {
 		o.NodeTime = 0
 	}
+
 	if o.Uptime > justStarted || in.About().Stops == "" { // only operations that stop the guest need the PID
 		o.PID = 0
 	}
@@ -298,6 +299,7 @@ func (o Observed) ForRecord(in Intent, from, until time.Time) Observed {
 		o.Snapshot = new(*o.Snapshot)
 		o.Snapshot.Memory = false
 	}
+
 	o.Config = ConfigSeen{}
 	// VolumesSeen has all of it. Later steps only need the missing volumes, to tell whether the host
 	// has removed the rest.
@@ -311,7 +313,8 @@ func (o Observed) ForRecord(in Intent, from, until time.Time) Observed {
 // target by its storages, as in the original decision.
 func (f Facts) ForRecord() Facts {
 	if f.StoragesUnclear != "" {
-		f.Storages, f.StoragesUnclear = nil, ""
+		f.Storages = nil
+		f.StoragesUnclear = ""
 	}
 	return f
 }

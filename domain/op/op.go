@@ -33,6 +33,7 @@ func ParseNonce(s string) (Nonce, error) {
 	case len(s)%2 != 0:
 		return "", FieldErrorf("nonce", "got %d hex digits, want an even number", len(s))
 	}
+
 	for i := range len(s) {
 		if !isHexDigit(s[i]) {
 			return "", FieldErrorf("nonce", "byte %d is not a lower-case hex digit", i)
@@ -63,6 +64,7 @@ func NonceIn(stream, prefix string) (Nonce, bool) {
 	if !ok {
 		return "", false
 	}
+
 	n, err := ParseNonce(s)
 	return n, err == nil
 }

@@ -156,18 +156,25 @@ func TimeOf(data []byte) (at time.Time, _ bool) {
 	if begin, err := dec.ReadToken(); err != nil || begin.Kind() != jsontext.KindBeginObject {
 		return at, false
 	}
+
 	for {
 		name, err := dec.ReadToken()
 		if err != nil || name.Kind() != jsontext.KindString {
 			return at, false
 		}
+
 		isTime := name.String() == "at"
 		value, err := dec.ReadValue()
-		if err != nil || (isTime && json.Unmarshal(value, &at) != nil) {
+		if err != nil {
 			return time.Time{}, false
 		}
-		if isTime {
-			return at, !at.IsZero()
+		if !isTime {
+			continue
 		}
+
+		if err := json.Unmarshal(value, &at); err != nil {
+			return time.Time{}, false
+		}
+		return at, !at.IsZero()
 	}
 }

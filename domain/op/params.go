@@ -155,6 +155,7 @@ func (p Params) Differs(o Params) string {
 	if p == o {
 		return ""
 	}
+
 	for i := range paramTags {
 		if f := p.field(i); !reflect.DeepEqual(f.At, o.field(i).At) {
 			return f.Name
@@ -179,7 +180,8 @@ func (p Params) Clone() Params {
 // check validates the parameters for a class and target.
 func (p Params) check(c Class, t Target) error {
 	d := c.On(t)
-	values, kind := reflect.ValueOf(&p).Elem(), t.Kind()
+	values := reflect.ValueOf(&p).Elem()
+	kind := t.Kind()
 	for i, f := range paramTags {
 		given := !values.Field(i).IsZero()
 		param, taken := d.Param(f.Name, kind)
@@ -190,17 +192,20 @@ func (p Params) check(c Class, t Target) error {
 			return FieldErrorf("params."+f.Name, "missing, class %s requires it on this target", c)
 		}
 	}
+
 	if p.Timeout != nil && (*p.Timeout < 1 || *p.Timeout > maxTimeout) {
 		return FieldErrorf("params.timeout", "got %d seconds, want 1 to %d", *p.Timeout, maxTimeout)
 	}
 	if p.Unprivileged != nil && !*p.Unprivileged { // the attempt's token would need Sys.Modify on the whole cluster
 		return FieldErrorf("params.unprivileged", "writ doesn't make a container privileged: leave it out, or restore to a free VMID")
 	}
+
 	for i, f := range paramTags {
 		value := values.Field(i)
 		if n, isNumber := value.Addr().Interface().(**int); isNumber && *n != nil && (**n < f.least || **n > f.most) {
 			return FieldErrorf("params."+f.Name, "got %d, want %d to %d", **n, f.least, f.most)
 		}
+
 		if value.Kind() != reflect.String || value.IsZero() {
 			continue
 		}
@@ -232,6 +237,7 @@ func (p Params) RestoreOptions() []string {
 	if p.Unprivileged != nil {
 		all = append(all, "unprivileged")
 	}
+
 	switch {
 	case p.BWLimit == nil:
 	case *p.BWLimit == 0:
@@ -266,6 +272,7 @@ func notTaken(name string, c Class) error {
 	if len(inClass) > 0 {
 		only = inClass
 	}
+
 	if len(only) == 1 {
 		return FieldErrorf("params."+name, "only %s has this parameter", only[0])
 	}

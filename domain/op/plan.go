@@ -139,6 +139,7 @@ func (p *Plan) Sort() {
 			return comparePlanItems(a, b) == 0 && a.Note == b.Note && slices.Equal(a.Users, b.Users)
 		})
 	}
+
 	slices.SortFunc(p.Unknown, func(a, b PlanGap) int {
 		return cmp.Or(strings.Compare(a.What, b.What), strings.Compare(a.Why, b.Why))
 	})
@@ -189,6 +190,7 @@ func (p Plan) Digest() (Digest, error) {
 	if err := p.checkWhole(); err != nil {
 		return Digest{}, err
 	}
+
 	text, err := p.canonical()
 	if err != nil {
 		return Digest{}, fmt.Errorf("digest of the plan: %w", err)
@@ -207,6 +209,7 @@ func (p Plan) checkWhole() error {
 	if len(missing) == 0 {
 		return nil
 	}
+
 	slices.Sort(missing)
 	return fmt.Errorf("the plan has no digest, because it may not list everything that the operation destroys: %s",
 		strings.Join(missing, "; "))
@@ -218,9 +221,11 @@ func (p Plan) canonical() ([]byte, error) {
 	if t.Guest != nil {
 		t.Node = ""
 	}
+
 	items := slices.Clone(p.TakesAway)
 	slices.SortFunc(items, comparePlanItems)
 	items = slices.CompactFunc(items, func(a, b PlanItem) bool { return comparePlanItems(a, b) == 0 })
+
 	loss := plannedLoss{Class: p.Class, Target: t, TakesAway: make([]plannedItem, 0, len(items))}
 	for _, i := range items {
 		loss.TakesAway = append(loss.TakesAway, plannedItem{Kind: i.Kind, Name: i.Name, Size: i.Size, Time: i.Time})

@@ -52,8 +52,10 @@ func (p Plan) Warnings() []Warning {
 	case p.Class != RestoreOverwrite || len(p.TakesAway) == 0:
 		return nil
 	}
+
 	lost, losesData := p.volumeWarning(FateEmpty, FateGone)
 	detached, detaches := p.volumeWarning(FateDetached)
+
 	var all []Warning
 	if losesData {
 		lost.Text += " " + stepsToKeepData(p.Target)
@@ -64,6 +66,7 @@ func (p Plan) Warnings() []Warning {
 		detached.Text += " The data stays on the storage, as an unused disk."
 		all = append(all, detached)
 	}
+
 	if losesData {
 		return all
 	}
@@ -99,6 +102,7 @@ func (p Plan) volumeWarning(fates ...Fate) (w Warning, found bool) {
 		}
 	}
 	slices.Sort(parts)
+
 	w = Warning{Title: strings.Join(parts, ", and "), Text: "The backup doesn't contain them."}
 	if len(parts) == 1 {
 		w.Text = "The backup doesn't contain it."
@@ -115,6 +119,7 @@ func (i PlanItem) driveText() string {
 	if i.Size != nil && *i.Size > 0 {
 		about = append(about, text.Bytes(*i.Size))
 	}
+
 	if len(about) == 0 {
 		return i.NotRestored.Drive
 	}
@@ -127,6 +132,7 @@ func (p Plan) archiveWarnings() (all []Warning) {
 	if at < 0 {
 		return nil // which is an obstacle
 	}
+
 	archive := p.Remains[at]
 	if archive.Damaged() {
 		all = append(all, Warning{Title: "The backup is damaged", Text: "Its last verification failed."})
@@ -149,6 +155,7 @@ func (p Plan) archiveWarnings() (all []Warning) {
 			Text:  "If the backup is damaged, needs a storage that is off, or has settings that only root@pam can restore, the guest may be lost.",
 		})
 	}
+
 	recordsVolumes := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.NotRestored != nil })
 	contains := ""
 	if guest := archive.guestInside(); guest != "" {

@@ -83,6 +83,7 @@ func CompareGuests(before, now Identity) GuestComparison {
 	text := func(before, now string) relation { return relate(before != "", now != "", before == now) }
 	moment := func(before, now int64) relation { return relate(before != 0, now != 0, before == now) }
 	sharesMAC := slices.ContainsFunc(before.MACs, func(mac string) bool { return slices.Contains(now.MACs, mac) })
+
 	return GuestComparison{
 		before: before, now: now,
 		name: text(before.Name, now.Name), uuid: text(before.SMBIOSUUID, now.SMBIOSUUID),
@@ -129,6 +130,7 @@ func (c GuestComparison) Identical() bool {
 	if c.before.Guest != c.now.Guest || c.otherRegistration() {
 		return false
 	}
+
 	changed := slices.ContainsFunc([]relation{c.name, c.uuid, c.generation, c.writID, c.created}, relation.changed)
 	return !changed && slices.Equal(c.before.MACs, c.now.MACs)
 }
@@ -163,6 +165,7 @@ func (c GuestComparison) ForClient() Match {
 		}
 		return otherwise
 	}
+
 	switch {
 	case c.before.Guest != c.now.Guest, c.uid == different:
 		return MatchOther
@@ -233,6 +236,7 @@ func (c GuestComparison) CoveredByKeep(destroyed bool) bool {
 	case c.uid == different && c.uuid != equal:
 		destroyed = true
 	}
+
 	noCopy := c.now.Type == "" || c.macs == different
 	return !destroyed || !noCopy
 }
@@ -263,6 +267,7 @@ func (c GuestComparison) Evidence() GuestEvidence {
 			e.Unequal = append(e.Unequal, what)
 		}
 	}
+
 	add("uid", c.sameRegistration(), c.uid == different)
 	add("rtime", false, c.uid == equal && c.rtime == different)
 	add("SMBIOS uuid", c.uuid == equal, c.uuid == different)
@@ -296,6 +301,7 @@ func (e GuestEvidence) String() string {
 	if len(e.Unequal) > 0 {
 		parts = append(parts, "other "+strings.Join(e.Unequal, ", "))
 	}
+
 	if parts == nil {
 		return "nothing identifies it"
 	}
@@ -310,10 +316,12 @@ func (c GuestComparison) BackupInPlan() (GuestVerdict, string) {
 	if c.before.Type != c.now.Type {
 		return OtherGuest, "other type"
 	}
+
 	if c.uuid == equal {
 		c.generation = absent
 	}
 	c.rtime = c.uid
+
 	e := c.Evidence()
 	weakContainer := c.before.Type == LXC && c.before.WritID == "" && c.uid != equal
 	if c.name == different && (len(e.Equal) == 0 || weakContainer) {

@@ -78,7 +78,8 @@ func (t Target) Equal(o Target) bool {
 
 // Clone returns a deep copy.
 func (t Target) Clone() Target {
-	t.Guest, t.Pool = CloneOf(t.Guest), CloneOf(t.Pool)
+	t.Guest = CloneOf(t.Guest)
+	t.Pool = CloneOf(t.Pool)
 	return t
 }
 
@@ -177,6 +178,7 @@ func (t Target) check() error {
 	if err := CheckNodeName(t.Node); err != nil {
 		return FieldErrorf("target.node", "%w", err)
 	}
+
 	if t.Guest != nil {
 		if err := t.Guest.check(); err != nil {
 			return err
@@ -206,6 +208,7 @@ func (g Guest) check() error {
 	default:
 		return FieldErrorf("target.guest.type", "%q is neither qemu nor lxc", clip(string(g.Type)))
 	}
+
 	if g.VMID < MinVMID || g.VMID > MaxVMID {
 		return FieldErrorf("target.guest.vmid", "%d is not within %d to %d", g.VMID, MinVMID, MaxVMID)
 	}
@@ -221,6 +224,7 @@ func (p Pool) check() error {
 	if err := CheckStorageName(p.Name); err != nil {
 		return FieldErrorf("target.pool.name", "%w", err)
 	}
+
 	if (p.Kind == LVMThin) != (p.VolumeGroup != "") {
 		return FieldErrorf("target.pool.volume_group", "required for thin pools, and not allowed for other kinds")
 	}

@@ -50,6 +50,7 @@ func ParseVolumeName(name string) VolumeName {
 	// In a directory the folder decides, whatever the file is called.
 	guest := vmidOf(cmp.Or(numberIn(name, inGuestFolder), numberIn(name, diskName)))
 	v := VolumeName{NamedAfter: cmp.Or(guest, vmidOf(numberIn(name, archiveName)))}
+
 	if notADisk.MatchString(name) {
 		v.BackupID = cmp.Or(numberIn(name, backupInFolder), numberIn(name, backupOnServer))
 		v.BackupOwner = vmidOf(v.BackupID)
