@@ -8,7 +8,9 @@
 // fields and handlers:
 //
 //   - A run (run.go) takes a submission through dedupe, gate and claim, and then through a second look to the launch
-//     (run_launch.go). The other files run_*.go have the steps that only some ops need.
+//     (run_launch.go). On the way, run_guestrecord.go compares the target with what was signed, and with its guest's keeps
+//     and waits. The other files run_*.go have the steps that only some ops need: under a standing order, after a shutdown,
+//     with a backup that the policy demands, or with a program's own executor.
 //   - A recovery (recovery.go) continues an op that was left in flight. It finds the op's task or raises a fence, and
 //     launches nothing.
 //   - A lift (lift.go) removes the protection that a fence has left on a guest.

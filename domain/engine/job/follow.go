@@ -74,6 +74,7 @@ func (j *Job) hostAnswered(in Result) bool {
 func (j *Job) askAgain(what string, err error, again Command) Command {
 	j.task.unanswered++
 	j.task.notResponding = fmt.Sprintf("%s, asked %d times: %s", what, j.task.unanswered, journal.FitText(err.Error()))
+
 	most := askTries
 	if j.Recovering() {
 		most = recoverAskTries
@@ -103,7 +104,9 @@ func (j *Job) onTask(now time.Time, in TaskAsked) Command {
 	if in.Err != nil {
 		return j.askAgain("the host could not be asked about the task", in.Err, j.askTask())
 	}
-	j.task.beganAt, j.task.active = in.Task.Began, in.Task.Phase == host.TaskActive
+
+	j.task.beganAt = in.Task.Began
+	j.task.active = in.Task.Phase == host.TaskActive
 	switch in.Task.Phase {
 	case host.TaskActive:
 		return j.pause(j.timing.Poll, j.timing.PollMax, j.askTask())
@@ -116,10 +119,13 @@ func (j *Job) onTask(now time.Time, in TaskAsked) Command {
 		// The task may be running.
 		return j.askAgain("the host could not be asked about the task", fmt.Errorf("phase %d is none", in.Task.Phase), j.askTask())
 	}
+
 	j.task.ended = true
-	j.task.exitStatus, j.task.log = journal.FitText(in.Task.ExitStatus), journal.FitLines(in.Task.Log)
+	j.task.exitStatus = journal.FitText(in.Task.ExitStatus)
+	j.task.log = journal.FitLines(in.Task.Log)
 	// If the job lets go before the target is probed, the target stays locked.
 	j.task.childMayRun = !host.Succeeded(j.task.exitStatus)
+
 	if !host.Succeeded(j.task.exitStatus) && in.PrecedesEffect {
 		return j.fail(now, op.KindTaskFailed, op.EffectNone, "the task failed before it changed anything: "+j.task.exitStatus,
 			&op.Evidence{Effect: op.EffectNone, Reasons: []string{fmt.Sprintf("the host raises %q before any effect", j.task.exitStatus)}})
@@ -145,9 +151,11 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		return j.askAgain(j.taskOutcome()+", and the target could not be read", in.Err,
 			ProbeHost{Announced: j.op.Launching, ExitStatus: j.task.exitStatus, Log: j.task.log})
 	}
+
 	ev := boundedEvidence(in.Finding.Evidence)
 	j.task.childMayRun = in.Finding.MayStillAct
 	said := j.taskOutcome()
+
 	switch ev.Effect {
 	case op.EffectDone:
 		if j.task.childMayRun {
@@ -155,6 +163,7 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			// an op on that one.
 			break
 		}
+
 		late := j.beganTooLate(in.Finding)
 		j.task.alarm = late.Text
 		if late.Exists() {
@@ -163,6 +172,7 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		return j.record(phaseEnd, &op.Succeeded{
 			Header: j.header(now), ExitStatus: j.task.exitStatus, Evidence: ev, Residue: journal.FitLines(in.Finding.Residue),
 		})
+
 	case op.EffectPartial:
 		if j.task.childMayRun || j.task.forgotten {
 			// Ending the op would unlock the target while something may still be at work. A forgotten task may
@@ -170,22 +180,26 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			break
 		}
 		return j.fail(now, op.KindTaskFailed, op.EffectPartial, said+", and the target is half done: "+reasonsBesides(said, ev.Reasons), &ev)
+
 	case op.EffectNone:
 		if in.Finding.NeverStarted {
 			return j.fail(now, op.KindNotExecuted, op.EffectNone,
 				"the host could not start the task, and the target is untouched. "+j.retryAdvice(), &ev)
 		}
+
 		// The task has ended and the target is untouched, so nothing of ours can act any more. But if the task
 		// claims success, the two disagree, and a forgotten task may still be running.
 		mayStillRun := j.task.forgotten || j.task.childMayRun
 		if !host.Succeeded(j.task.exitStatus) && !mayStillRun && j.op.Running.UPID != "" {
 			return j.fail(now, op.KindTaskFailed, op.EffectNone, said+", and the target is untouched", &ev)
 		}
+
 	case op.EffectUnknown:
 		if in.Finding.Transient && j.tries < transientProbeTries {
 			return j.pause(j.timing.HostRetry, j.timing.HostRetryMax, j.probe())
 		}
 	}
+
 	return j.indeterminate(said + ", and the host's state does not decide: " + reasonsBesides(said, ev.Reasons))
 }
 
@@ -201,6 +215,7 @@ func (j *Job) taskOutcome() string {
 	case j.task.forgotten:
 		return "the host no longer knows the task"
 	}
+
 	said := fmt.Sprintf("the task ended with %q", j.task.exitStatus)
 	if cause := host.CauseInLog(j.task.exitStatus, j.task.log); cause != "" {
 		said += fmt.Sprintf(" (its log says: %q)", cause)
@@ -223,10 +238,12 @@ func (j *Job) beganTooLate(f host.Finding) op.Obstacle {
 	if !f.IdentityUnproven || j.task.beganAt.IsZero() {
 		return op.Obstacle{}
 	}
+
 	looked, most := j.lastLook()
 	if f.Looked.After(looked) {
 		looked, most = f.Looked, maxTaskDelay
 	}
+
 	late := j.task.beganAt.Sub(looked)
 	if late <= most {
 		return op.Obstacle{}
@@ -240,15 +257,18 @@ func (j *Job) beganTooLate(f host.Finding) op.Obstacle {
 // lastLook returns when the last look at the target began, at the earliest, and how long after that the
 // task may have begun, by its node's clock.
 func (j *Job) lastLook() (looked time.Time, most time.Duration) {
-	l, running := j.op.Launching, j.op.Running
+	l := j.op.Launching
+	running := j.op.Running
 	// A recovery has only the record, which omits the node's time if the clocks agreed.
 	if seen := cmp.Or(j.run.nodeTime, l.Observed.NodeTime); seen != 0 {
 		return time.Unix(seen, 0), maxTaskDelay
 	}
+
 	earliest := l.At.Add(-j.timing.StaleLook) // of an older one nothing is launched
 	if claimed := j.op.Started.At; earliest.Before(claimed) {
 		earliest = claimed
 	}
+
 	if running != nil && !running.Adopted && running.At.Sub(earliest) <= maxTaskDelay {
 		// The host only returns a task once it has begun. So the service's clock alone shows that it began in
 		// time.

@@ -17,9 +17,11 @@ func (j *Job) unmetByCall(seen op.Observed) (why op.Obstacles) {
 	if !j.sub.Intent.About().CarriesCall {
 		return nil
 	}
+
 	if seen.Found && seen.Old != j.sub.Intent.Params.Old {
 		why = append(why, op.Obstaclef(op.FieldExpect+".old", "the values that the call replaces have changed since people signed it"))
 	}
+
 	for _, other := range j.run.guestRecord.Others {
 		if other.InBin() {
 			why = append(why, op.Obstaclef("set_aside", "%s is in the recycle bin: keep it first", other.Name()))

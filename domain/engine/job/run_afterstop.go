@@ -17,6 +17,7 @@ func Stopped(o *op.Op, g *op.Guest) bool {
 	if o.State != op.StateSucceeded || g == nil {
 		return false
 	}
+
 	stops := o.Started.Class == op.GuestShutdown || o.Started.Class == op.GuestStop
 	target := o.Started.Target.Guest
 	return stops && target != nil && *target == *g

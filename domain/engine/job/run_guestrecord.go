@@ -18,7 +18,9 @@ func (j *Job) ownerOfTarget() int { return cmp.Or(j.run.owner, j.sub.Intent.Targ
 
 // readGuestRecord continues the second look with the guest's stream, if that can matter.
 func (j *Job) readGuestRecord(now time.Time) Command {
-	j.run.guestRecord, j.run.offSince = GuestRecordRead{}, time.Time{}
+	j.run.guestRecord = GuestRecordRead{}
+	j.run.offSince = time.Time{}
+
 	switch doc, owner := j.document(), j.ownerOfTarget(); {
 	case j.MayWait && j.sub.Recycling != nil:
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{
@@ -46,6 +48,7 @@ func (j *Job) onLookGuestRecord(now time.Time, in GuestRecordRead) Command {
 	case j.sub.Recycling == nil:
 		j.run.guestRecord = in
 	}
+
 	if in.Wait == nil || intent.Target.Guest == nil {
 		j.run.offSince = time.Time{}
 	}
@@ -57,8 +60,11 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 	if j.sub.Intent.Class == op.GuestSetAside && bin.AdoptsMarks(j.sub.SubmittedBy, seen) {
 		seen.Protection = false
 	}
+
 	why := append(host.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
-	if r, postDated := j.run.guestRecord, !j.document().SignedAt.IsZero(); r.Delayed || r.Wait != nil || postDated {
+	r := j.run.guestRecord
+	postDated := !j.document().SignedAt.IsZero()
+	if r.Delayed || r.Wait != nil || postDated {
 		why = append(why, host.UnshownUnread(j.document(), seen, r.Shown)...)
 	}
 	if j.run.guestRecord.Kept != "" {
@@ -68,12 +74,15 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 	if g := j.run.guestRecord.Held; g != nil {
 		why = append(why, op.Obstaclef("waits", "writ can't rule out that a guest has data there: %s", g.HoldRefusal(j.document())))
 	}
+
+	// Keeps and waits are compared with a guest. For a volume, that is its owner.
 	guest := seen
 	if j.sub.Intent.Target.Guest == nil {
 		guest = j.run.guestRecord.Owner
 	} else if !seen.Found {
 		return why
 	}
+
 	if k := bin.Covering(j.run.guestRecord.Keeps, bin.IdentityOf(guest)); k != nil {
 		return append(op.Obstacles{op.Obstaclef("kept", "%s", k.Refusal(j.document()))}, why...)
 	}
@@ -82,6 +91,7 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 	} else {
 		why = append(j.holds(guest), why...)
 	}
+
 	if g := j.run.guestRecord.Wait; g != nil {
 		if change := cmp.Or(g.Changed(guest), bin.DiskChange(j.run.guestRecord.Disks, guest)); change != "" {
 			why = append(why, op.Obstaclef("changed", "the guest is not as it was when its wait began: %s", change))
@@ -102,6 +112,7 @@ func (j *Job) pendingKeeps(guest op.Observed) (why op.Obstacles) {
 			}
 			continue
 		}
+
 		keep := "withdraw request " + other.Request.Short()
 		if g := other.Order.Target.Guest; g != nil {
 			keep = fmt.Sprintf("run writ keep %d", g.VMID)

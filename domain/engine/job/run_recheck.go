@@ -15,6 +15,7 @@ import (
 func Recheck(j Job, now func() time.Time, read func(Command) Result) (nodeTime int64, _ error) {
 	j.sub.BatchBegan = time.Time{} // share no old reads
 	j.run.lookTries = 0
+
 	cmd := j.onTargetLocked(now(), TargetLocked{})
 	for {
 		switch c := cmd.(type) {
@@ -26,6 +27,7 @@ func Recheck(j Job, now func() time.Time, read func(Command) Result) (nodeTime i
 		case Finish:
 			return 0, &host.WithheldError{Why: "the target could not be checked again: " + c.Answer.Detail}
 		}
+
 		res := read(cmd)
 		cmd = j.Step(now(), res)
 	}
@@ -44,6 +46,7 @@ func (j *Job) onWithheld(now time.Time, withheld *host.WithheldError) Command {
 	if withheld.Failure == nil {
 		return j.interrupted(now, withheld.Why)
 	}
+
 	failure := *withheld.Failure
 	failure.Header = j.header(now)
 	return j.record(phaseEnd, &failure)

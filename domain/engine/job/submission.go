@@ -149,10 +149,12 @@ func AnswerFor(o *op.Op) Answer {
 	if o.Running != nil {
 		a.UPID = o.Running.UPID
 	}
+
 	switch o.State {
 	case op.StateSucceeded:
 		a.Outcome = Succeeded
-		a.LeftBehind, a.ExitStatus = o.Succeeded.Residue, o.Succeeded.ExitStatus
+		a.LeftBehind = o.Succeeded.Residue
+		a.ExitStatus = o.Succeeded.ExitStatus
 		a.Detail = "the effect is proven and on record"
 		switch {
 		case o.Succeeded.Resolution != nil:
@@ -185,6 +187,7 @@ func leftBehind(e *op.Succeeded) string {
 	if len(volumes) == 0 {
 		return ""
 	}
+
 	shown, more := volumes, ""
 	if most := 10; len(volumes) > most {
 		shown, more = volumes[:most], fmt.Sprintf(" and %d more", len(volumes)-most)
