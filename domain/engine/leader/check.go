@@ -24,9 +24,11 @@ func (e *Elector) ObstacleToSending(epoch uint64) op.Obstacle {
 	if t == nil {
 		return op.Because("another instance launches")
 	}
+
 	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 	defer cancel()
 	err := t.Holds(ctx)
+
 	var superseded *SupersededError
 	switch {
 	case errors.As(err, &superseded):
@@ -73,8 +75,10 @@ func (e *Elector) superseded(epoch uint64) (bool, error) {
 	if t == nil {
 		return true, nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
 	defer cancel()
+
 	holds := t.Holds(ctx)
 	var s *SupersededError
 	if errors.As(holds, &s) {

@@ -68,6 +68,7 @@ func (e *Elector) Run(duties ...func(*Term)) {
 		if !failed {
 			return
 		}
+
 		t := e.takeOver(seen)
 		if t == nil {
 			if e.stopping.Err() != nil || e.mustNotLead() || e.cfg.Lease == 0 {
@@ -75,6 +76,7 @@ func (e *Elector) Run(duties ...func(*Term)) {
 			}
 			continue // another instance was faster
 		}
+
 		e.runTerm(t, duties)
 		if e.cfg.Lease == 0 {
 			return // no other instance should use the store
@@ -104,6 +106,7 @@ func (e *Elector) takeOver(seen uint64) *Term {
 			seen = overtaken.Epoch
 			continue
 		}
+
 		if e.stopping.Err() == nil {
 			e.cfg.Log.Error("this instance could not take over, trying again; nothing is launched until it can", "err", err)
 		}
@@ -124,6 +127,7 @@ func (e *Elector) tryTakeOver(seen uint64) (*Lead, error) {
 	if err := e.checkClock(); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(e.stopping, e.cfg.AppendTimeout)
 	defer cancel()
 	if e.cfg.Lease == 0 {
@@ -138,6 +142,7 @@ func (e *Elector) mustNotLead() bool {
 	if !e.cfg.Suspension.Any(OldLedger) {
 		return false
 	}
+
 	// This cause lasts until the service restarts, so the lock needn't cover the check.
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -156,6 +161,7 @@ const hostTimeTimeout = 2 * time.Second
 func (e *Elector) checkClock() error {
 	ctx, cancel := context.WithTimeout(e.stopping, hostTimeTimeout)
 	defer cancel()
+
 	if err := e.cfg.Detector.CheckClock(ctx); err != nil {
 		return nil // the host is asked again before anything is launched
 	}
@@ -167,6 +173,7 @@ func (e *Elector) checkClock() error {
 func (e *Elector) beginTerm(lead *Lead) *Term {
 	t := &Term{Lead: lead, hostAsked: make(chan struct{})}
 	t.ctx, t.end = context.WithCancel(e.stopping)
+
 	for e.cfg.OnLead != nil {
 		var superseded *SupersededError
 		if errors.As(lead.Holds(t.ctx), &superseded) || t.ctx.Err() != nil {
@@ -176,6 +183,7 @@ func (e *Elector) beginTerm(lead *Lead) *Term {
 			}
 			return nil
 		}
+
 		err := e.cfg.OnLead(t.ctx)
 		if err == nil {
 			break
@@ -184,7 +192,9 @@ func (e *Elector) beginTerm(lead *Lead) *Term {
 		// No heartbeat meanwhile, so that another instance can take over.
 		_ = e.cfg.Clock.Wait(t.ctx, e.cfg.CheckEvery)
 	}
+
 	e.cfg.BeforeTerm()
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t.ready = e.ready
@@ -192,6 +202,7 @@ func (e *Elector) beginTerm(lead *Lead) *Term {
 	e.standby = false
 	e.leader = ""
 	close(e.began)
+
 	e.cfg.Log.Info("this instance leads", "epoch", lead.Epoch())
 	return t
 }
@@ -202,14 +213,17 @@ func (e *Elector) runTerm(t *Term, duties []func(*Term)) {
 	for _, duty := range duties {
 		running.Go(func() { duty(t) })
 	}
+
 	superseded := e.keepLeading(t)
 	t.end()
+
 	if superseded != nil {
 		e.mu.Lock()
 		e.term = nil
 		e.standby = true
 		e.leader = superseded.Instance
-		e.ready, e.began = make(chan struct{}), make(chan struct{})
+		e.ready = make(chan struct{})
+		e.began = make(chan struct{})
 		e.mu.Unlock()
 		if e.cfg.Lease == 0 {
 			e.suspendUsurped(superseded)
@@ -217,6 +231,7 @@ func (e *Elector) runTerm(t *Term, duties []func(*Term)) {
 			e.cfg.Log.Warn("this instance has stepped down and stands by", "err", superseded)
 		}
 	}
+
 	running.Wait()
 	if superseded != nil && e.cfg.Lease > 0 {
 		// The leader checks these. This instance does so again when it leads, before it launches anything.

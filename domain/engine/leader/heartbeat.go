@@ -28,6 +28,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 	if e.cfg.Lease == 0 {
 		return 0, true
 	}
+
 	var heard heartbeat
 	var compared time.Time
 	since := e.cfg.Clock.Now()
@@ -43,6 +44,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			}
 			e.cfg.Detector.SaveMark()
 		}
+
 		now, err := e.readHeartbeat()
 		requested := false
 		if err == nil {
@@ -52,6 +54,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			}
 			requested, err = e.requestHeartbeats(now)
 		}
+
 		switch {
 		case errors.Is(err, errOldLedger), e.stopping.Err() != nil:
 			return 0, false
@@ -59,11 +62,13 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			e.cfg.Log.Warn("it isn't known whether another instance leads; this one stands by", "err", err)
 			since = e.cfg.Clock.Now()
 		case first || requested || now != heard:
-			heard, since = now, e.cfg.Clock.Now()
+			heard = now
+			since = e.cfg.Clock.Now()
 		case e.cfg.Clock.Now().Sub(since) >= e.cfg.Lease:
 			e.cfg.Log.Warn("the leader was silent for the whole lease; taking over", "epoch", now.epoch, "lease", e.cfg.Lease)
 			return now.epoch, true
 		}
+
 		if e.cfg.Clock.Wait(e.stopping, e.cfg.Lease/5) != nil {
 			return 0, false
 		}
@@ -82,6 +87,7 @@ func readHeartbeat(ctx context.Context, store eventstore.Store, agent string) (h
 		return heartbeat{}, err
 	}
 	h := heartbeat{epoch: took.Revision + 1, instance: instanceOf(took)}
+
 	newest, ok, err := journal.NewAppender(store, op.AliveStream(agent)).Head(ctx)
 	if err != nil || !ok {
 		return h, err
@@ -90,7 +96,9 @@ func readHeartbeat(ctx context.Context, store eventstore.Store, agent string) (h
 	if err := op.Unmarshal(newest.Data, &alive); err != nil {
 		return h, fmt.Errorf("stream %s: %w", op.AliveStream(agent), err)
 	}
-	h.count, h.resigned = newest.Revision+1, alive.Leaving && alive.Epoch == h.epoch
+
+	h.count = newest.Revision + 1
+	h.resigned = alive.Leaving && alive.Epoch == h.epoch
 	return h, nil
 }
 
@@ -103,6 +111,7 @@ func (e *Elector) keepLeading(t *Term) *SupersededError {
 	if e.cfg.Lease > 0 {
 		every = e.cfg.Lease / 5
 	}
+
 	var sent time.Time
 	for e.stopping.Err() == nil {
 		err := t.Holds(e.stopping)
@@ -110,6 +119,7 @@ func (e *Elector) keepLeading(t *Term) *SupersededError {
 		if errors.As(err, &superseded) {
 			return superseded
 		}
+
 		now := e.cfg.Clock.Now()
 		due := e.cfg.Lease > 0 && now.Sub(sent).Abs() > e.cfg.Lease/2
 		if due && err == nil && e.owesHeartbeat(t) {
@@ -119,6 +129,7 @@ func (e *Elector) keepLeading(t *Term) *SupersededError {
 				e.cfg.Log.Warn("no heartbeat could be sent; another instance may take over", "err", err)
 			}
 		}
+
 		if t.ctx.Err() != nil || e.cfg.Clock.Wait(t.ctx, every) != nil {
 			// The term was ended because there is a successor, which Holds will find soon.
 			_ = e.cfg.Clock.Wait(e.stopping, e.cfg.Intervals.AppendRetry)
@@ -133,6 +144,7 @@ func (e *Elector) heartbeatTimeout() time.Duration { return min(e.cfg.AppendTime
 func (e *Elector) sendHeartbeat(ctx context.Context, t *Term, leaving bool) error {
 	ctx, cancel := context.WithTimeout(ctx, e.heartbeatTimeout())
 	defer cancel()
+
 	who := e.cfg.Identity
 	return appendHeartbeat(ctx, e.cfg.Store, op.Alive{
 		Agent: who.Site.Agent, Instance: who.Instance, Epoch: t.Epoch(), At: e.cfg.Detector.Now().UTC(), Leaving: leaving,
@@ -148,9 +160,11 @@ func appendHeartbeat(ctx context.Context, store eventstore.Store, alive op.Alive
 // Resign lets a standby take over without waiting for the lease to end. Only the first call does anything.
 func (e *Elector) Resign(ctx context.Context) {
 	e.mu.Lock()
-	t, resigned := e.term, e.resigned
+	t := e.term
+	resigned := e.resigned
 	e.resigned = true
 	e.mu.Unlock()
+
 	if t != nil && e.cfg.Lease > 0 && !resigned {
 		if err := e.sendHeartbeat(ctx, t, true); err != nil {
 			e.cfg.Log.Warn("could not resign; a standby takes over when the lease ends", "err", err)

@@ -37,6 +37,7 @@ func takeOverFrom(
 		}
 		return nil
 	})
+
 	var overtaken *SupersededError
 	if errors.As(err, &overtaken) {
 		rec, ok, headErr := journal.NewAppender(store, op.AgentStream(identity.Site.Agent)).Head(ctx)
@@ -76,6 +77,7 @@ func (l *Lead) Holds(ctx context.Context) error {
 	if ok && newest > l.epoch {
 		l.successor.Store(&SupersededError{Epoch: newest, Held: l.epoch, Instance: instanceOf(rec)})
 	}
+
 	// A delayed answer may be older than a successor that another call has found.
 	lost := l.successor.Load()
 	switch {

@@ -33,6 +33,7 @@ func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, er
 	if closed != nil {
 		return Provenance{}, closed
 	}
+
 	p := Provenance{Audience: string(store.LedgerID()), Accepted: make(map[string]eventstore.Position)}
 	for rec, err := range store.ReadStream(ctx, op.LedgerStream, 0) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
@@ -41,6 +42,7 @@ func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, er
 		if err != nil {
 			return p, fmt.Errorf("read stream %s: %w", op.LedgerStream, err)
 		}
+
 		var accepted op.RollbackAccepted
 		if rec.Type != op.TypeRollbackAccepted {
 			return p, fmt.Errorf("stream %s at revision %d: unknown event %q", op.LedgerStream, rec.Revision, journal.FitText(rec.Type))
@@ -48,6 +50,7 @@ func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, er
 		if err := op.Unmarshal(rec.Data, &accepted); err != nil {
 			return p, fmt.Errorf("stream %s at revision %d: %w", op.LedgerStream, rec.Revision, err)
 		}
+
 		p.Audience = accepted.Audience
 		for _, c := range accepted.Attempts {
 			p.Accepted[c] = rec.Position
@@ -66,12 +69,15 @@ func AcceptRollback(ctx context.Context, store eventstore.Store, w MarkStore, ag
 	if _, err := TakeOver(ctx, store, identity, fixedClock(accepted.At)); err != nil {
 		return err
 	}
+
 	j := journal.NewAppender(store, op.LedgerStream)
-	if _, err := j.Append(ctx, string(store.LedgerID()), op.TypeRollbackAccepted, func(uint64) ([]byte, error) {
+	_, err := j.Append(ctx, string(store.LedgerID()), op.TypeRollbackAccepted, func(uint64) ([]byte, error) {
 		return op.Marshal(accepted)
-	}); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("record the rollback: %w", err)
 	}
+
 	head, err := store.Head(ctx, op.LedgerStream)
 	if err != nil {
 		return fmt.Errorf("read stream %s: %w", op.LedgerStream, err)
@@ -121,6 +127,7 @@ func readClosed(ctx context.Context, store eventstore.Reader) (*ClosedError, err
 	if err != nil {
 		return nil, fmt.Errorf("read stream %s: %w", op.StoreStream, err)
 	}
+
 	var c op.StoreClosed
 	if err := op.Unmarshal(head.Data, &c); err != nil || head.Type != op.TypeStoreClosed {
 		return nil, fmt.Errorf("stream %s at revision %d: %q can't be read: %w",
@@ -139,10 +146,12 @@ func Vacate(ctx context.Context, store eventstore.Store, who journal.Identity, c
 	if last.resigned && last.instance == who.Instance {
 		return nil
 	}
+
 	lead, err := TakeOver(ctx, store, who, clock)
 	if err != nil {
 		return err
 	}
+
 	leaving := op.Alive{Agent: who.Site.Agent, Instance: who.Instance, Epoch: lead.Epoch(), At: clock.Now().UTC(), Leaving: true}
 	if err := appendHeartbeat(ctx, store, leaving); err != nil {
 		return fmt.Errorf("resign as %s: %w", who.Instance, err)

@@ -68,6 +68,7 @@ func (d *Detector) noteAppend(p eventstore.Position, id eventstore.EventID) {
 	now := d.cfg.Clock.Now().Round(0)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if p > d.newest.Position || d.newest.Ledger == "" {
 		d.newest = Mark{Ledger: d.cfg.Store.LedgerID(), Position: p, Event: id, At: now.UTC()}
 	}
@@ -137,11 +138,13 @@ func (d *Detector) Now() time.Time {
 	d.mu.Lock()
 	earliest := d.earliest
 	d.mu.Unlock()
+
 	suspended := d.cfg.Suspension.Any(ClockBehind)
 	if now.Round(0).Before(earliest) {
 		// Newer events may have been recorded since the clock was read, so read it again.
 		now = d.cfg.Clock.Now()
 	}
+
 	back := earliest.Sub(now.Round(0)) // without the monotonic clock, which begins with the process
 	switch {
 	case back > clockSlack:
@@ -150,6 +153,7 @@ func (d *Detector) Now() time.Time {
 	case suspended:
 		d.cfg.Suspension.resume(ClockBehind)
 	}
+
 	if back > 0 {
 		return earliest
 	}
@@ -161,12 +165,14 @@ func (d *Detector) CheckClock(ctx context.Context) error {
 	if d.cfg.HostTime == nil {
 		return nil
 	}
+
 	before := d.cfg.Clock.Now()
 	hosts, err := d.cfg.HostTime(ctx)
 	if err != nil {
 		return err
 	}
 	after := d.cfg.Clock.Now()
+
 	// The host read its clock somewhere in between.
 	switch off := max(hosts.Sub(after.Round(0)), before.Round(0).Sub(hosts)); {
 	case off > d.cfg.Skew:

@@ -37,6 +37,7 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 				d.mu.Unlock()
 				return
 			}
+
 			d.cfg.Checked(err)
 			if err != nil {
 				due = now.Add(hostRetry)
@@ -50,6 +51,7 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 			}
 			asked()
 		}
+
 		d.Now()      // notices if the clock was set back, or corrected
 		d.SaveMark() //nolint:contextcheck // the mark is saved even as the term ends
 		if d.cfg.Clock.Wait(ctx, saveMarkEvery) != nil {
@@ -69,6 +71,7 @@ func hostNotAsked(err error, waited time.Duration) error {
 func (d *Detector) checkHostOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+
 	err := errors.Join(d.checkForCopies(ctx), d.CheckClock(ctx))
 	d.checkRoom(ctx) // last, as it can take long
 	return err
@@ -80,6 +83,7 @@ func (d *Detector) checkRoom(ctx context.Context) {
 	if d.cfg.HostFull == nil {
 		return
 	}
+
 	if err := d.cfg.HostFull(ctx); err != nil {
 		d.cfg.Suspension.Suspend(HostFull, err)
 		return
@@ -91,11 +95,13 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 	if d.cfg.Foreign == nil {
 		return nil
 	}
+
 	began := d.cfg.Clock.Now()
 	foreign, err := d.cfg.Foreign(ctx)
 	if err != nil {
 		return err
 	}
+
 	if len(foreign) > 0 {
 		const shown = 5
 		more := ""
@@ -107,6 +113,7 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 				"Stop whatever else acts for this agent; then put the newest copy of the ledger back, or run writ store accept-rollback",
 			journal.FitText(strings.Join(foreign[:min(len(foreign), shown)], ", ")), more)})
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.askedAt = began

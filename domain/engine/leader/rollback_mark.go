@@ -35,6 +35,7 @@ const compareTimeout = 10 * time.Minute
 func (d *Detector) compareWithMark(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
+
 	provenance, err := ReadProvenance(ctx, d.cfg.Store)
 	var closed *ClosedError
 	switch {
@@ -50,6 +51,7 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 				provenance.Audience, d.cfg.Audience))
 		return nil
 	}
+
 	if d.cfg.HighWater == nil {
 		return nil
 	}
@@ -57,6 +59,7 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the high-water mark: %w", err)
 	}
+
 	found, err := d.readFromMark(ctx, seen, ok)
 	var old *oldLedgerError
 	if errors.As(err, &old) {
@@ -66,9 +69,11 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("compare the ledger with its high-water mark: %w", err)
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.saved, d.compared = seen, true
+	d.saved = seen
+	d.compared = true
 	if found.mark.Position > d.newest.Position {
 		d.newest = found.mark
 	}
@@ -85,6 +90,7 @@ func CheckMark(ctx context.Context, store eventstore.Store, detection Detection)
 	if err != nil {
 		return fmt.Errorf("read the high-water mark: %w", err)
 	}
+
 	d := NewDetector(ctx, DetectorConfig{Detection: detection, Store: store, Log: slog.New(slog.DiscardHandler)})
 	_, err = d.readFromMark(ctx, seen, marked)
 	return err
@@ -108,7 +114,8 @@ type ledgerEnd struct {
 var engineStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
 
 func (x *ledgerEnd) include(rec eventstore.Recorded) {
-	x.mark.Position, x.mark.Event = rec.Position, rec.ID
+	x.mark.Position = rec.Position
+	x.mark.Event = rec.ID
 	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && engineStreams.Passes(rec.Stream) {
 		x.at = at
 	}
@@ -119,6 +126,7 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 	ledger := d.cfg.Store.LedgerID()
 	found := ledgerEnd{mark: seen}
 	var after eventstore.Cursor
+
 	if marked {
 		if seen.Ledger != ledger {
 			return found, &oldLedgerError{fmt.Sprintf("the high-water mark is that of ledger %s, this is ledger %s", seen.Ledger, ledger)}
@@ -138,6 +146,7 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 			after = eventstore.After(seen.Position)
 		}
 	}
+
 	for rec, err := range d.cfg.Store.ReadAll(ctx, after, eventstore.Filter{}) {
 		if err != nil {
 			return found, err
@@ -170,6 +179,7 @@ func (d *Detector) SaveMark() {
 	compared := d.compared
 	lastErr := d.unsaved
 	d.mu.Unlock()
+
 	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
 	// checked after the mark was read, so that none of that time is missed.
 	mayBeOldCopy := !compared || d.cfg.Suspension.MayBeOldCopy()
@@ -178,15 +188,18 @@ func (d *Detector) SaveMark() {
 	if d.cfg.HighWater == nil || mayBeOldCopy || nothingToSave {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.running), d.cfg.SaveTimeout)
 	defer cancel()
 	now, err := d.replaceMark(ctx, m, saved, tried)
+
 	d.mu.Lock()
 	d.unsaved = err
 	if err == nil {
 		d.saved = now
 	}
 	d.mu.Unlock()
+
 	switch {
 	case err != nil && lastErr == nil:
 		d.cfg.Log.Error("the high-water mark can't be saved; an old copy of the ledger may be noticed late", "err", err)
@@ -209,6 +222,7 @@ func (d *Detector) replaceMark(ctx context.Context, m, saved, tried Mark) (Mark,
 	if err != nil {
 		return Mark{}, err
 	}
+
 	if ok && !same(seen, saved) && !same(seen, tried) {
 		// Another process has written the mark. If it isn't from this ledger, this machine may have been
 		// rolled back while it ran.
@@ -224,6 +238,8 @@ func (d *Detector) replaceMark(ctx context.Context, m, saved, tried Mark) (Mark,
 			return seen, nil
 		}
 	}
+
+	// Before the write, which can take effect although it fails. The next call must recognise that mark as its own.
 	d.mu.Lock()
 	d.tried = m
 	d.mu.Unlock()

@@ -35,9 +35,11 @@ func (e *Elector) requestedUpTo(ctx context.Context, epoch uint64) (uint64, erro
 func (e *Elector) requestHeartbeats(last heartbeat) (requested bool, _ error) {
 	ctx, cancel := context.WithTimeout(e.stopping, e.cfg.AppendTimeout)
 	defer cancel()
+
 	if upTo, err := e.requestedUpTo(ctx, last.epoch); err != nil || upTo > last.count+renewWithin {
 		return false, err
 	}
+
 	// Nothing may be appended to an old copy, or to a store that the ledger has left.
 	if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil {
 		return false, err
@@ -45,10 +47,12 @@ func (e *Elector) requestHeartbeats(last heartbeat) (requested bool, _ error) {
 	if e.mustNotLead() {
 		return false, errOldLedger
 	}
+
 	who := e.cfg.Identity
 	request := op.HeartbeatsRequested{
 		Agent: who.Site.Agent, Instance: who.Instance, Epoch: last.epoch, UpTo: last.count + heartbeatsPerRequest, At: e.cfg.Clock.Now().UTC(),
 	}
+
 	// The detector must not see this append. A standby's clock is unchecked, and a time in the future would stop its launches.
 	stream := journal.NewAppender(e.cfg.Detector.cfg.Store, op.StandbyPrefix+request.Agent)
 	_, err := stream.Append(ctx, request.Agent, op.TypeHeartbeatsRequested, func(uint64) ([]byte, error) { return op.Marshal(request) })
@@ -59,10 +63,12 @@ func (e *Elector) requestHeartbeats(last heartbeat) (requested bool, _ error) {
 func (e *Elector) owesHeartbeat(t *Term) bool {
 	ctx, cancel := context.WithTimeout(e.stopping, e.heartbeatTimeout())
 	defer cancel()
+
 	upTo, err := e.requestedUpTo(ctx, t.Epoch())
 	if err != nil || upTo == 0 {
 		return err != nil
 	}
+
 	last, found, err := journal.NewAppender(e.cfg.Store, op.AliveStream(e.cfg.Identity.Site.Agent)).Head(ctx)
 	return err != nil || !found || last.Revision+1 < upTo
 }

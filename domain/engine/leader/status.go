@@ -29,6 +29,7 @@ func (e *Elector) Leader() string {
 func (e *Elector) noteLeader(h heartbeat) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	e.leader = h.instance
 	isOwnPredecessor := h.instance == e.cfg.Identity.Instance // after a crash, until the lease ends
 	if h.resigned || isOwnPredecessor {
@@ -43,9 +44,12 @@ func (e *Elector) AwaitTermOrObstacle(ctx context.Context) (t *Term, why op.Obst
 		// Before the checks, so that a reason that comes up after them wakes us.
 		changed := e.cfg.Suspension.changed()
 		e.mu.Lock()
-		t, began := e.term, e.began
-		standby, leader := e.standby, e.leader
+		t := e.term
+		began := e.began
+		standby := e.standby
+		leader := e.leader
 		e.mu.Unlock()
+
 		if t != nil {
 			return t, op.Obstacle{}
 		}
@@ -55,6 +59,7 @@ func (e *Elector) AwaitTermOrObstacle(ctx context.Context) (t *Term, why op.Obst
 		if standby {
 			return nil, op.Because(NotLeading + " (" + DescribeLeader(leader) + ")")
 		}
+
 		select {
 		case <-began:
 		case <-changed:
@@ -68,6 +73,7 @@ func (e *Elector) AwaitTermOrObstacle(ctx context.Context) (t *Term, why op.Obst
 func (e *Elector) TermOf(epoch uint64) *Term {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.term == nil || e.term.Epoch() != epoch {
 		return nil
 	}
@@ -78,6 +84,7 @@ func (e *Elector) TermOf(epoch uint64) *Term {
 func (e *Elector) ReadyTerm() *Term {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.term == nil || !e.term.IsReady() {
 		return nil
 	}
@@ -88,6 +95,7 @@ func (e *Elector) ReadyTerm() *Term {
 func (e *Elector) Epoch() uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.term == nil {
 		return 0
 	}

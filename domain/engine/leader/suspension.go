@@ -66,6 +66,7 @@ func (s *Suspension) Suspend(c Cause, why error) {
 	close(s.wake)
 	s.wake = make(chan struct{})
 	s.mu.Unlock()
+
 	switch {
 	case IsExpected(why), had && !IsExpected(before):
 	case c.needsRestart():
@@ -81,6 +82,7 @@ func (s *Suspension) resume(c Cause) {
 	why, had := s.reasons[c]
 	delete(s.reasons, c)
 	s.mu.Unlock()
+
 	if had {
 		s.log.Info("launching is no longer stopped for this", "was", why)
 	}
@@ -90,6 +92,7 @@ func (s *Suspension) resume(c Cause) {
 func (s *Suspension) Suspended() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for c := OtherCopy; c <= HostFull; c++ {
 		switch err := s.reasons[c]; {
 		case err == nil:
@@ -120,6 +123,7 @@ func (s *Suspension) reasonFor(c Cause) error {
 func (s *Suspension) Any(causes ...Cause) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for _, c := range causes {
 		if s.reasons[c] != nil {
 			return true
@@ -144,6 +148,7 @@ func (s *Suspension) changed() <-chan struct{} {
 func (s *Suspension) AnyBut(c Cause) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for other := range s.reasons {
 		if other != c {
 			return true
