@@ -46,9 +46,11 @@ type Config struct {
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that
 	// wait for their day need it.
 	Started func(ctx context.Context, target op.Target, since host.Since) (string, error)
-	// Launched is called once an op's request may have reached the host. Its error is only logged. Optional.
+	// Launched is like OpLaunched, but doesn't get the op's nonce.
+	//
+	// Deprecated: Use OpLaunched.
 	Launched func(ctx context.Context, in op.Intent) error
-	// OpLaunched is like Launched, but also gets the op's nonce. Optional.
+	// OpLaunched is called once an op's request may have reached the host. Its error is only logged. Optional.
 	OpLaunched func(ctx context.Context, n op.Nonce, in op.Intent) error
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
@@ -79,12 +81,13 @@ type Config struct {
 func (c Config) complete() (Config, error) {
 	switch {
 	case c.Store == nil, c.Policies == nil, c.Host == nil, c.Clock == nil, c.Random == nil, c.Log == nil:
-		return c, errors.New("engine: store, policies, host, clock, draw and log are required")
+		return c, errors.New("engine: Store, Policies, Host, Clock, Random and Log are required")
 	case c.Queue < 0 || c.Parallel < 0:
 		return c, fmt.Errorf("engine: queue %d and parallel %d must not be negative", c.Queue, c.Parallel)
 	case c.Identity.Site.Agent == "" || c.Identity.Instance == "" || c.Identity.Site.Ledger == "":
 		return c, errors.New("engine: agent, ledger and instance must have names")
 	}
+
 	if c.Timing == (journal.Intervals{}) {
 		c.Timing = journal.DefaultIntervals()
 	}
@@ -101,6 +104,7 @@ func (c Config) complete() (Config, error) {
 		c.AppendTimeout = 10 * time.Second
 	}
 	c.RollbackDetection = c.RollbackDetection.WithDefaults()
+
 	if c.Lease != 0 && c.Lease < 2*c.AppendTimeout {
 		return c, fmt.Errorf("engine: a lease of %s is shorter than two appends may take, %s", c.Lease, 2*c.AppendTimeout)
 	}

@@ -53,11 +53,6 @@ func OfflineWarning(plan op.Plan) string {
 	return "Guests on a node that was off may use its disks: check those " + strings.Join(nodes, " and ") + " before you approve it"
 }
 
-// HasOfflineGuests reports whether a plan names guests whose node was off.
-func HasOfflineGuests(plan op.Plan) bool {
-	return slices.ContainsFunc(plan.Unknown, func(gap op.PlanGap) bool { return strings.HasPrefix(gap.Why, GapOffline) })
-}
-
 // splitEntry splits an entry such as "lxc/101, qemu/102 on node pve2". In a shortened one, the last guest ends in "and 3 more".
 func splitEntry(entry string) (guests []string, onNode string) {
 	names, _, _ := strings.Cut(entry, " on node ")
