@@ -18,17 +18,22 @@ func (e *Engine) admit(ctx context.Context, l *liveJob) job.Reserved {
 	if why := e.reasonNotToClaim(); why.Exists() {
 		return job.Reserved{Closed: why.String()}
 	}
+
 	t, why := e.elector.AwaitTermOrObstacle(ctx)
+	// Launching may have been suspended during that wait.
 	if suspended := e.reasonNotToClaim(); suspended.Exists() {
 		why = suspended
 	}
 	if why.Exists() {
 		return job.Reserved{Closed: why.String()}
 	}
+
 	if fence := e.recovery.whyFenced(l.job.Intent()); fence.Exists() {
 		return job.Reserved{Closed: fence.String(), Fenced: true}
 	}
-	return job.Reserved{OK: e.enqueue(l), Epoch: t.Epoch()}
+
+	queued := e.enqueue(l)
+	return job.Reserved{OK: queued, Epoch: t.Epoch()}
 }
 
 // reasonNotToClaim returns why this instance takes no claims now; empty if it does.
@@ -36,6 +41,7 @@ func (e *Engine) reasonNotToClaim() op.Obstacle {
 	if err := e.suspension.Suspended(); err != nil {
 		return op.Because("launching is stopped: " + err.Error())
 	}
+
 	if room := e.cfg.RollbackDetection.CheckSpace; room != nil {
 		if err := room(); err != nil {
 			// Running ops can still end on record: they may use the reserve.
@@ -49,6 +55,7 @@ func (e *Engine) reasonNotToClaim() op.Obstacle {
 func (e *Engine) enqueue(l *liveJob) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if !l.queued {
 		if e.queued >= e.cfg.Queue {
 			return false
@@ -66,6 +73,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		e.holdTarget(l, lock)
 		return job.TargetLocked{Stopping: !locked}
 	}
+
 	t := e.elector.TermOf(c.Epoch)
 	if t == nil {
 		return job.TargetLocked{NotNow: leader.NotLeading}
@@ -77,6 +85,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 			return e.termEnded()
 		}
 	}
+
 	// Again, as select picks any ready case, and the recorded reason must not depend on chance.
 	if t.Context().Err() != nil {
 		return e.termEnded()
@@ -84,6 +93,8 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if err := e.suspension.Suspended(); err != nil {
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
 	}
+
+	// This wait can be long, so suspensions and fences are checked after it.
 	lock, blocked := e.targets.Lock(t.Context(), c.Key, turnOf(l.job.Intent()))
 	if err := e.suspension.Suspended(); err != nil && lock != nil {
 		e.targets.Unlock(lock)
@@ -97,6 +108,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: why.String()}
 	}
+
 	e.holdTarget(l, lock)
 	return job.TargetLocked{Blocked: blocked.String()}
 }
@@ -155,9 +167,11 @@ func newRefusals(store eventstore.Store, identity journal.Identity) *refusals {
 
 // record records a refusal, or counts it if there are too many.
 func (r *refusals) record(ctx context.Context, now time.Time, refused op.Refused) error {
-	if !r.admit(now, refused.Reason) {
+	admitted := r.admit(now, refused.Reason)
+	if !admitted {
 		return nil
 	}
+
 	_, err := r.journal.Append(ctx, refused.NonceShort, op.TypeRefused, func(uint64) ([]byte, error) {
 		return op.Marshal(refused)
 	})
@@ -167,18 +181,22 @@ func (r *refusals) record(ctx context.Context, now time.Time, refused op.Refused
 func (r *refusals) admit(now time.Time, reason string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if !r.last.IsZero() {
 		// If the clock was set back, no tokens are lost.
 		passed := max(0, now.Sub(r.last).Seconds())
 		r.tokens = min(refusalBurst, r.tokens+passed*refusalsPerSec)
 	}
 	r.last = now
+
 	if r.tokens >= 1 {
 		r.tokens--
 		return true
 	}
+
 	if r.counts == nil {
-		r.counts, r.from = make(map[string]int), now
+		r.counts = make(map[string]int)
+		r.from = now
 	}
 	r.count(reason, 1)
 	return false
@@ -197,6 +215,7 @@ func (r *refusals) count(reason string, n int) {
 func (r *refusals) flush(ctx context.Context, now time.Time) error {
 	r.flushing.Lock()
 	defer r.flushing.Unlock()
+
 	r.mu.Lock()
 	counts, from := r.counts, r.from
 	r.counts = nil
@@ -204,6 +223,7 @@ func (r *refusals) flush(ctx context.Context, now time.Time) error {
 	if counts == nil {
 		return nil
 	}
+
 	_, err := r.journal.Append(ctx, "refusals", op.TypeRefusalsCounted, func(uint64) ([]byte, error) {
 		return op.Marshal(op.RefusalsCounted{
 			Agent: r.identity.Site.Agent, Instance: r.identity.Instance, From: from.UTC(), To: now.UTC(), ByReason: counts,
@@ -226,6 +246,7 @@ func (r *refusals) flush(ctx context.Context, now time.Time) error {
 func (e *Engine) recordRefusal(r op.Refused) error {
 	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 	defer cancel()
+
 	err := e.refusals.record(ctx, e.detector.Now(), r)
 	if err != nil {
 		// Nothing runs. Only the record is missing.
@@ -237,8 +258,10 @@ func (e *Engine) recordRefusal(r op.Refused) error {
 func (e *Engine) recordContested(c op.Contested) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
 	defer cancel()
+
 	journal.Alarm(e.cfg.Log, "the host started a task for an op that has ended",
 		"op_id", c.OpID, "nonce", c.NonceShort, "upid", c.UPID, "state", c.State)
+
 	_, err := e.refusals.journal.Append(ctx, c.NonceShort, op.TypeContested, func(uint64) ([]byte, error) { return op.Marshal(c) })
 	if err != nil {
 		journal.Alarm(e.cfg.Log, "the contested task could not be recorded", "op_id", c.OpID, "err", err)
@@ -252,6 +275,7 @@ func (e *Engine) flushRefusals() {
 		case <-e.refusals.counting:
 		case <-e.stopping.Done():
 		}
+
 		if e.cfg.Clock.Wait(e.stopping, flushRefusalsAfter) != nil {
 			return // Stop flushes last
 		}
@@ -262,6 +286,7 @@ func (e *Engine) flushRefusals() {
 func (e *Engine) flushCounts() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
 	defer cancel()
+
 	if err := e.refusals.flush(ctx, e.detector.Now()); err != nil {
 		e.cfg.Log.Error("counts of refusals could not be recorded", "err", err)
 	}

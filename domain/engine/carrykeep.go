@@ -19,8 +19,10 @@ func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error 
 	if e.cfg.ReadOwner == nil || !endsWithNewIdentity(o, next) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, newIdentityTimeout+e.cfg.AppendTimeout)
 	defer cancel()
+
 	vmid := o.Started.Target.Owner()
 	g, err := bin.Load(ctx, e.cfg.Store, bin.GuestStream(vmid))
 	_, badEvent := errors.AsType[*op.CorruptStreamError](err)
@@ -30,6 +32,7 @@ func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error 
 	if err != nil || len(g.Keeps) == 0 {
 		return err
 	}
+
 	brief, cancelRead := context.WithTimeout(ctx, newIdentityTimeout)
 	defer cancelRead()
 	var identity bin.Identity // if the guest can't be read, the keep covers any guest with its VMID
@@ -39,6 +42,7 @@ func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error 
 		}
 		identity = bin.IdentityOf(now)
 	}
+
 	return bin.CarryKeep(ctx, e.cfg.Store, e.cfg.Clock, e.cfg.Identity, bin.GuestStream(vmid), func(g bin.Guest) *bin.KeepCarried {
 		return g.KeepToCarry(o.Launching.Observed, identity)
 	})
@@ -52,6 +56,7 @@ func endsWithNewIdentity(o *op.Op, next op.Record) bool {
 	if next.Type != op.TypeFailed {
 		return next.Type == op.TypeSucceeded
 	}
+
 	var failed op.Failed
 	return op.Unmarshal(next.Data, &failed) != nil || failed.Effect != op.EffectNone
 }

@@ -32,71 +32,91 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		defer e.recovery.limitRereads(l.recovery)()
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), c.Nonce)
 		return job.OpRead{Op: o, Err: err}
+
 	case job.ReadPolicy:
 		if l.job.Claimed() {
 			l.beginSecondLook()
 		}
 		return e.readPolicy(ctx)
+
 	case job.ReadStanding:
 		return e.readStanding(ctx, c)
+
 	case job.ReadGuestRecord:
 		ctx, _ = e.withLook(ctx, l)
 		return e.readGuestRecord(ctx, c)
+
 	case job.ReadNewWaits:
 		return e.readNewWaits(ctx, c)
+
 	case job.ReadFacts:
 		ctx, _ = e.withLook(ctx, l)
 		f, err := e.cfg.Host.Facts(ctx, c.Target)
 		return job.FactsRead{Facts: f, Err: err}
+
 	case job.FindBackup:
 		if e.cfg.FindBackup == nil {
 			return job.BackupFound{Err: errors.New("this service has no recycle bin")}
 		}
 		found, err := e.cfg.FindBackup(ctx, c.Query)
 		return job.BackupFound{Backup: found.Seen, Err: err}
+
 	case job.RecordRefusal:
 		return job.RefusalRecorded{Err: e.recordRefusal(c.Refused)}
+
 	case job.Reserve:
 		return e.admit(ctx, l)
+
 	case job.Append:
 		return e.append(l, c)
+
 	case job.Observe:
 		if isLastLook := c.Attempt.Survey != nil; isLastLook {
 			return e.observe(e.withLastLook(ctx, l), c)
 		}
+
 		ctx, age := e.withLook(ctx, l)
 		res := e.observe(ctx, c)
 		res.LookAge = age
 		return res
+
 	case job.Launch:
 		done := e.launch(l, c)
 		l.launchErr = done.Err
 		return done
+
 	case job.AskTask:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		t, err := e.cfg.Host.Task(ctx, c.UPID)
 		if c.Class == op.GuestShutdown && l.target != nil {
 			e.targets.Yield(l.target)
 		}
+
 		res := job.TaskAsked{Task: t, Err: err}
 		if x := e.cfg.Executors[c.Class]; x != nil && err == nil {
 			res.PrecedesEffect = x.PrecedesEffect(t.ExitStatus)
 		}
 		return res
+
 	case job.ProbeHost:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		return e.recovery.probe(ctx, c)
+
 	case job.FindTasks:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		return e.recovery.findTasks(ctx, c)
+
 	case job.TakeTask:
 		return e.recovery.takeTask(ctx, c)
+
 	case job.RaiseFence:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		return e.recovery.raiseFence(ctx, l.job.Op(), c)
+
 	case job.LiftFence:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		return e.recovery.liftFence(ctx, l.recovery, c)
+
 	case job.RecordContested:
 		return job.RefusalRecorded{Err: e.recordContested(c.Contested)}
 	}
@@ -112,9 +132,11 @@ func (e *Engine) pause(ctx context.Context, l *liveJob, c job.Pause) (job.Result
 		defer cancel()
 		defer context.AfterFunc(l.recovery.preempted, cancel)() //nolint:contextcheck // beside the caller's
 	}
+
 	if e.cfg.Clock.Wait(ctx, c.For) != nil && e.running.Err() != nil {
 		return nil, true
 	}
+
 	switch {
 	case preemptible && e.stopping.Err() != nil:
 		return job.Paused{Preempted: "the service is stopping"}, false
@@ -129,6 +151,7 @@ func (e *Engine) readPolicy(ctx context.Context) job.PolicyRead {
 	if _, why := e.elector.AwaitTermOrObstacle(ctx); why.Exists() {
 		return job.PolicyRead{Err: why.Err()}
 	}
+
 	p, err := e.cfg.Policies.Current(ctx)
 	return job.PolicyRead{Policy: p, Err: err}
 }
@@ -137,6 +160,7 @@ func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.Stand
 	if e.cfg.StandingOrders == nil {
 		return job.StandingRead{Err: errors.New("this service has no standing orders")}
 	}
+
 	r, err := e.cfg.StandingOrders.Record(ctx, c.Order)
 	return job.StandingRead{Record: r, Err: err}
 }
@@ -147,8 +171,10 @@ func (e *Engine) append(l *liveJob, c job.Append) job.AppendDone {
 	if err := e.carryKeep(l.traceContext(e.running), &o, c.Record); err != nil {
 		return job.AppendDone{Outcome: journal.AppendUnknown, Err: err} // so the job repeats both
 	}
+
 	ctx, cancel := context.WithTimeout(l.traceContext(e.running), e.cfg.AppendTimeout)
 	defer cancel()
+
 	if c.Volumes != nil {
 		// If the process dies after this, nothing was sent. Recovery ends the op with effect none, and the
 		// next attempt has a stream of its own. Repeating the append is safe because it has the same bytes,
@@ -157,6 +183,7 @@ func (e *Engine) append(l *liveJob, c job.Append) job.AppendDone {
 			return job.AppendDone(done)
 		}
 	}
+
 	return job.AppendDone(journal.AppendRecord(ctx, e.cfg.Store, c.Nonce.Stream(), c.Record))
 }
 
@@ -167,10 +194,12 @@ func (e *Engine) recordVolumes(ctx context.Context, seen *op.VolumesSeen) journa
 	if err != nil {
 		return journal.Appended{Outcome: journal.AppendRefused, Err: err}
 	}
+
 	rec, _, err := op.Tail{}.Seal(string(e.cfg.Store.LedgerID()), stream, string(seen.Nonce), op.TypeVolumesSeen, data)
 	if err != nil {
 		return journal.Appended{Outcome: journal.AppendRefused, Err: err}
 	}
+
 	return journal.AppendRecord(ctx, e.cfg.Store, stream, rec)
 }
 
@@ -180,15 +209,18 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 		e.cfg.Log.Warn("no executor for the class of an op that was claimed", "class", string(c.Attempt.Intent.Class))
 		return job.HostObserved{NoExecutor: true}
 	}
+
 	if c.Routine {
 		ctx = host.AsRoutine(ctx)
 	}
 	seen, err := x.Observe(host.ShareSurveys(ctx, c.Since), c.Attempt)
+
 	var req op.Request
 	var credential string
 	if err == nil && seen.Found {
 		req, credential, err = x.Request(c.Attempt, seen)
 	}
+
 	if errors.Is(err, host.ErrNoExecutor) {
 		e.cfg.Log.Warn("no executor for the target of an op that was claimed", "class", string(c.Attempt.Intent.Class), "err", err)
 		return job.HostObserved{NoExecutor: true, Err: err}
@@ -202,11 +234,14 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	if why := e.obstacleToLaunch(c); why.Exists() {
 		return job.LaunchDone{NotSent: why.String()}
 	}
+
 	x := e.cfg.Executors[c.Announced.Class]
 	if x == nil {
 		return job.LaunchDone{Err: host.Definite(host.ErrClassNotSupported)}
 	}
-	ctx, launched := e.withLastLook(l.traceContext(e.running), l), make(chan job.LaunchDone, 1)
+
+	ctx := e.withLastLook(l.traceContext(e.running), l)
+	launched := make(chan job.LaunchDone, 1)
 	announced := *l.job // a copy, because the job moves on if the engine is killed
 	go func() {
 		var done job.LaunchDone
@@ -217,6 +252,7 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 		done.UPID, done.Err = x.Launch(ctx, c.Attempt, c.Announced)
 		launched <- done
 	}()
+
 	select {
 	case done := <-launched:
 		if host.IsOtherCopy(done.Err) {
@@ -245,6 +281,7 @@ func (e *Engine) recheck(ctx context.Context, announced job.Job, c job.Launch) (
 	if !announced.LookIsStale(e.detector.Now()) {
 		return 0, nil
 	}
+
 	l := newLiveJob(&announced)
 	nodeTime, err := job.Recheck(announced, e.detector.Now, func(cmd job.Command) job.Result {
 		res, _ := e.carryOut(ctx, l, cmd) // after a kill, the nil result ends the look
@@ -253,6 +290,8 @@ func (e *Engine) recheck(ctx context.Context, announced job.Job, c job.Launch) (
 	if err != nil {
 		return 0, err
 	}
+
+	// Last, because another instance may have taken over during the look.
 	if why := e.obstacleToLaunch(c); why.Exists() { //nolint:contextcheck // it has its own timeout
 		return 0, &host.WithheldError{Why: why.String()}
 	}
@@ -262,6 +301,7 @@ func (e *Engine) recheck(ctx context.Context, announced job.Job, c job.Launch) (
 func (e *Engine) reportLaunch(a host.Attempt) {
 	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 	defer cancel()
+
 	var err error
 	if e.cfg.Launched != nil {
 		err = e.cfg.Launched(ctx, a.Intent)
@@ -269,6 +309,7 @@ func (e *Engine) reportLaunch(a host.Attempt) {
 	if e.cfg.OpLaunched != nil {
 		err = errors.Join(err, e.cfg.OpLaunched(ctx, a.Nonce, a.Intent))
 	}
+
 	if err != nil {
 		e.cfg.Log.Warn("can't update the clients' records after a launch", "class", a.Intent.Class, "err", err)
 	}

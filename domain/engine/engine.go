@@ -52,12 +52,14 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := &Engine{targets: targetlock.NewTable(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
 	e.keeping = make(map[int]int)
 	e.owners = make(map[string]int)
 	e.wipes = make(map[op.Nonce]bool)
 	e.running, e.kill = context.WithCancel(context.WithoutCancel(ctx))
 	e.stopping, e.stop = context.WithCancel(e.running)
+
 	e.detector = leader.NewDetector(e.running, leader.DetectorConfig{
 		Detection: cfg.RollbackDetection, Store: cfg.Store, Audience: cfg.Identity.Site.Ledger,
 		Clock: cfg.Clock, Log: cfg.Log, Suspension: e.suspension, SaveTimeout: cfg.AppendTimeout,
@@ -65,6 +67,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	// All appends from here on advance the high-water mark.
 	cfg.Store = e.detector.Watch(cfg.Store)
 	e.cfg = cfg
+
 	e.elector = leader.NewElector(e.stopping, e.running, leader.ElectorConfig{
 		Identity: cfg.Identity, Store: cfg.Store, Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log,
 		Suspension: e.suspension, Detector: e.detector,
@@ -73,6 +76,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	})
 	e.recovery = newRecovery(e)
 	e.refusals = newRefusals(cfg.Store, cfg.Identity)
+
 	e.jobs.Go(e.flushRefusals)
 	e.jobs.Go(func() {
 		e.elector.Run(
@@ -91,14 +95,18 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 // If ctx ends before the outcome of the claim is known, the answer is Unavailable, but the op may run.
 func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {
 	l := newLiveJob(job.New(e.cfg.Identity, e.cfg.Timing, e.cfg.Random, sub))
-	l.job.Resumable, l.job.MayWait = e.cfg.Pending != nil, e.cfg.Waits != nil
-	if !e.beginJob() {
+	l.job.Resumable = e.cfg.Pending != nil
+	l.job.MayWait = e.cfg.Waits != nil
+
+	begun := e.beginJob()
+	if !begun {
 		return job.Answer{Outcome: job.Unavailable, Detail: "the service is stopping; nothing was done, " + sub.WhatNext()}
 	}
 	go func() {
 		defer e.jobs.Done()
 		e.run(ctx, l)
 	}()
+
 	select {
 	case <-l.accepted:
 		return l.acceptance
@@ -124,9 +132,11 @@ func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answe
 func (e *Engine) beginJob() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	if e.closed {
 		return false
 	}
+
 	e.jobs.Add(1)
 	return true
 }
@@ -142,6 +152,7 @@ func (e *Engine) Wait(ctx context.Context, n op.Nonce) job.Answer {
 		l := e.live[n]
 		parked := e.recovery.parkedAnswer(n) // under the same lock, as ops move from live to parked in one step
 		e.mu.Unlock()
+
 		if l == nil {
 			a := e.finalStatus(ctx, n)
 			if a.Outcome == job.InFlight && a.OpID == parked.OpID {
@@ -152,6 +163,7 @@ func (e *Engine) Wait(ctx context.Context, n op.Nonce) job.Answer {
 			}
 			continue
 		}
+
 		select {
 		case <-l.done:
 			ended := l.answer.Outcome != job.Indeterminate && l.answer.Outcome != job.InFlight
@@ -205,6 +217,7 @@ func (e *Engine) Stop(ctx context.Context) error {
 		e.kill()
 		<-ended
 	}
+
 	e.flushCounts()       //nolint:contextcheck // even if ctx has ended
 	e.elector.Resign(ctx) // last, so that the successor finds nothing running
 	e.detector.SaveMark() //nolint:contextcheck // even if ctx has ended
@@ -233,17 +246,20 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 	if err := e.awaitReady(ctx, t); err != nil {
 		return err
 	}
+
 	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), targetlock.InTurn)
 	if lock == nil {
 		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}
 	defer e.targets.Unlock(lock)
+
 	if why := e.recovery.whyFenced(in); why.Exists() {
 		return why.Err()
 	}
 	if t.Context().Err() != nil {
 		return errors.New("another instance leads by now")
 	}
+
 	do()
 	return nil
 }
@@ -253,6 +269,7 @@ func (e *Engine) awaitReady(ctx context.Context, t *leader.Term) error {
 	if e.elector.ReadyTerm() == nil && e.suspension.Any(leader.OtherCopy, leader.Usurped) {
 		return fmt.Errorf("writ has halted: %w", e.Suspended())
 	}
+
 	select {
 	case <-t.Ready():
 		return nil

@@ -25,10 +25,12 @@ func (e *Engine) readGuestRecord(ctx context.Context, c job.ReadGuestRecord) job
 		}
 		return r
 	}
+
 	g, err := e.loadGuest(ctx, c.Owner, c.Document.Target)
 	if err != nil || c.Marking {
 		return job.GuestRecordRead{Wait: &g, Err: err}
 	}
+
 	var r job.GuestRecordRead
 	if err := e.readStreams(ctx, c, g, &r); err != nil {
 		return job.GuestRecordRead{Record: r.Record, Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
@@ -38,8 +40,10 @@ func (e *Engine) readGuestRecord(ctx context.Context, c job.ReadGuestRecord) job
 
 // readStreams fills in what follows from the stream of an op's guest and, for a volume, from its own.
 func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner bin.Guest, r *job.GuestRecordRead) (err error) {
-	doc, own := c.Document, owner
+	doc := c.Document
+	own := owner
 	streams := []bin.Guest{owner}
+
 	waits := doc.SetAside != ""
 	if waits {
 		stay, err := bin.LoadStay(ctx, e.cfg.Store, doc.SetAside)
@@ -47,33 +51,43 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		if err != nil || r.Record == nil {
 			return err // the gate refuses a guest that was never put into the recycle bin
 		}
-	} else if waits, err = e.cfg.Waits(ctx, doc.Nonce); err != nil {
+	} else {
 		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
-		return err
+		waits, err = e.cfg.Waits(ctx, doc.Nonce)
+		if err != nil {
+			return err
+		}
 	}
+
 	if e.cfg.DelayedPlan != nil && doc.StandingOrder == "" {
 		plan, delayed, err := e.cfg.DelayedPlan(ctx, doc.Nonce)
 		if err != nil {
 			return err
 		}
-		r.Delayed, r.Shown = delayed, host.UnreadIn(plan)
+		r.Delayed = delayed
+		r.Shown = host.UnreadIn(plan)
 	}
+
 	if doc.Target.Guest == nil {
-		if own, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target)); err != nil {
+		own, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target))
+		if err != nil {
 			return err
 		}
 		streams = append(streams, own)
 		if waits || owner.Events > 0 || own.Events > 0 {
-			if r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner); err != nil {
+			r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner)
+			if err != nil {
 				return err
 			}
 		}
 	}
+
 	for _, g := range streams {
 		if err := e.readKeeps(ctx, doc, g, r); err != nil {
 			return err
 		}
 	}
+
 	if !waits || doc.StandingOrder != "" { // a volume's wait doesn't strand an owner whose day people have approved, too
 		volumes, err := bin.WaitingVolumes(ctx, e.cfg.Store, doc.Intent(), doc.Expect.Volumes)
 		if err != nil {
@@ -81,12 +95,16 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		}
 		streams = append(streams, volumes...)
 	}
-	if r.Holds, err = e.holdsAgainst(ctx, doc, streams); err != nil || !waits {
+
+	r.Holds, err = e.holdsAgainst(ctx, doc, streams)
+	if err != nil || !waits {
 		return err
 	}
+
 	r.Wait = &own
 	if g := doc.Target.Guest; g != nil && own.Began != nil {
-		if r.Disks, err = bin.LoadDisks(ctx, e.cfg.Store, g.VMID, own.Began.Since); err != nil {
+		r.Disks, err = bin.LoadDisks(ctx, e.cfg.Store, g.VMID, own.Began.Since)
+		if err != nil {
 			return err
 		}
 	}
@@ -100,10 +118,12 @@ func (e *Engine) readKeeps(ctx context.Context, doc signedop.Document, g bin.Gue
 		return err
 	}
 	r.Keeps = append(r.Keeps, keeps...)
+
 	waitsForAnother := g.IsHeld() && g.Request != doc.Nonce
 	if !waitsForAnother || !bin.CanBeBarred(doc) {
 		return nil
 	}
+
 	wanted, err := e.isWanted(ctx, g, r.Owner)
 	r.Others = append(r.Others, job.OtherWait{Guest: g, Wanted: wanted})
 	return err
@@ -126,6 +146,7 @@ func (e *Engine) loadGuest(ctx context.Context, vmid int, t op.Target) (bin.Gues
 	}
 	keeping := e.keeping[vmid] > 0
 	e.mu.Unlock()
+
 	if keeping {
 		return bin.Guest{}, errors.New("it is being kept")
 	}
@@ -141,6 +162,7 @@ func (e *Engine) isWanted(ctx context.Context, g bin.Guest, owner op.Observed) (
 	case bin.VoidedByKeep(&o) || !g.NeedsCare(e.cfg.Clock.Now()): // then its request has ended long ago
 		return bin.VoidedByKeep(&o), nil
 	}
+
 	task, err := e.findStartTask(ctx, g, owner)
 	if errors.Is(err, host.ErrTasksMissing) {
 		return false, nil // that strands the guest, and doesn't keep it
@@ -160,6 +182,7 @@ func (e *Engine) findStartTask(ctx context.Context, g bin.Guest, owner op.Observ
 	case e.cfg.Started == nil:
 		return "", errors.New("this service has no recycle bin")
 	}
+
 	since := cmp.Or(g.Check.OffAt, g.Order.MadeAt)
 	if g.Began != nil {
 		since = g.Check.SearchFrom(g.Began.Since, e.MaxClockSkew())
@@ -173,12 +196,14 @@ func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, own
 		return fmt.Errorf("the guest was not checked and released for this request (its state is %s): "+
 			"approve its request, which runs the op on its day", g.State)
 	}
+
 	switch task, err := e.findStartTask(ctx, g, owner); {
 	case err != nil:
 		return err
 	case task != "":
 		return fmt.Errorf("the guest was started or replaced since %s (%s)", g.Check.OffAt.UTC().Format(time.RFC3339), task)
 	}
+
 	// A clock that was set forward would bring the guest's day forward. This stops all launches if it disagrees with the host's.
 	return e.detector.CheckClock(ctx)
 }
@@ -191,7 +216,9 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 		// does the reverse. So at least one of the two sees the other.
 		e.countKeeping(t.Owner(), 1)
 		defer e.countKeeping(t.Owner(), -1)
-		if busy = e.checkWipes(ctx); busy != nil {
+
+		busy = e.checkWipes(ctx)
+		if busy != nil {
 			return
 		}
 		for _, key := range e.targets.AtRisk() {
@@ -200,6 +227,7 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 				return
 			}
 		}
+
 		do()
 	})
 	return errors.Join(err, busy)
@@ -217,6 +245,7 @@ func (e *Engine) ownerOf(volume string) int {
 func (e *Engine) countKeeping(vmid, n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	e.keeping[vmid] += n
 	if e.keeping[vmid] == 0 {
 		delete(e.keeping, vmid)

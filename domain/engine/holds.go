@@ -33,6 +33,7 @@ func (e *Engine) readNewWaits(ctx context.Context, c job.ReadNewWaits) job.NewWa
 	if err != nil {
 		return job.NewWaitsRead{Err: errors.New(journal.Redacted(c.Nonce, err))}
 	}
+
 	for _, g := range waits {
 		atRisk := c.Streams == nil || slices.Contains(c.Streams, g.Stream)
 		if atRisk && g.Request != c.Nonce {
@@ -48,6 +49,7 @@ func (e *Engine) withoutLifted(ctx context.Context, keeps []bin.Keep, doc signed
 	if len(keeps) == 0 || doc.StandingOrder == "" {
 		return keeps, nil
 	}
+
 	guest, unidentified := signedop.IdentityOf(owner)
 	if doc.Target.Guest != nil {
 		guest, unidentified = doc.IdentityExpected()
@@ -55,10 +57,12 @@ func (e *Engine) withoutLifted(ctx context.Context, keeps []bin.Keep, doc signed
 	if unidentified != nil {
 		return keeps, nil //nolint:nilerr // no standing order can list such a guest
 	}
+
 	read := e.readStanding(ctx, job.ReadStanding{Order: doc.StandingOrder})
 	if read.Err != nil || read.Record.Order == nil {
 		return keeps, read.Err
 	}
+
 	// The gate checks the order's signatures after this read.
 	return bin.NotLifted(ctx, e.cfg.Store, keeps, read.Record.Order.Unverified(), guest)
 }

@@ -17,6 +17,7 @@ func (e *Engine) withLook(ctx context.Context, l *liveJob) (context.Context, tim
 	if c := l.job.Intent().Class; c != op.GuestDestroy && c != op.GuestSetAside && c != op.SnapshotDelete {
 		return ctx, 0
 	}
+
 	now := e.cfg.Clock.Now()
 	l.look = l.look.OrNew(now)
 	return host.WithLook(ctx, l.look), now.Sub(l.look.Began)
@@ -35,7 +36,8 @@ func (e *Engine) withLastLook(ctx context.Context, l *liveJob) context.Context {
 // beginSecondLook drops what the job has read, because the host may have changed while the job waited. Only the first try to put a
 // guest into the recycle bin continues the gate's look: see withLastLook.
 func (l *liveJob) beginSecondLook() {
-	if l.secondLooks++; l.secondLooks > 1 || l.job.Intent().Class != op.GuestSetAside {
+	l.secondLooks++
+	if l.secondLooks > 1 || l.job.Intent().Class != op.GuestSetAside {
 		l.look = nil
 	}
 }

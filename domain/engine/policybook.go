@@ -46,11 +46,14 @@ func (b *PolicyBook) Enforce(ctx context.Context, doc gate.PolicyDocument, sourc
 	if _, err := gate.Compile(doc, 1); err != nil {
 		return nil, err
 	}
+
 	b.enforcing.Lock()
 	defer b.enforcing.Unlock()
+
 	if p, err := b.sameAsNewest(ctx, doc); p != nil || err != nil {
 		return p, err
 	}
+
 	revision, err := b.journal.Append(ctx, gate.PolicyStream, gate.TypeLoaded, func(revision uint64) ([]byte, error) {
 		return op.Marshal(gate.Loaded{
 			Serial: revision + 1, Agent: b.identity.Site.Agent, Instance: b.identity.Instance, At: b.clock.Now().UTC(),
@@ -60,6 +63,7 @@ func (b *PolicyBook) Enforce(ctx context.Context, doc gate.PolicyDocument, sourc
 	if err != nil {
 		return nil, fmt.Errorf("record policy: %w", err)
 	}
+
 	return b.apply(doc, revision+1)
 }
 
@@ -68,6 +72,7 @@ func (b *PolicyBook) apply(doc gate.PolicyDocument, serial uint64) (*gate.Policy
 	if err != nil {
 		return nil, err
 	}
+
 	b.current.Store(p)
 	b.seen.note(serial, p)
 	return p, nil
@@ -78,6 +83,7 @@ func (b *PolicyBook) sameAsNewest(ctx context.Context, doc gate.PolicyDocument) 
 	if err != nil || !ok {
 		return nil, err
 	}
+
 	var newest gate.Loaded
 	if rec.Type != gate.TypeLoaded {
 		return nil, fmt.Errorf("stream %s: newest event is %q, not %s", gate.PolicyStream, rec.Type, gate.TypeLoaded)
@@ -85,6 +91,7 @@ func (b *PolicyBook) sameAsNewest(ctx context.Context, doc gate.PolicyDocument) 
 	if err := op.Unmarshal(rec.Data, &newest); err != nil {
 		return nil, fmt.Errorf("stream %s at revision %d: %w", gate.PolicyStream, rec.Revision, err)
 	}
+
 	had, err := op.Marshal(newest.Policy)
 	if err != nil {
 		return nil, err
@@ -93,6 +100,7 @@ func (b *PolicyBook) sameAsNewest(ctx context.Context, doc gate.PolicyDocument) 
 	if err != nil || string(had) != string(want) {
 		return nil, err
 	}
+
 	return b.apply(doc, rec.Revision+1)
 }
 
@@ -102,6 +110,7 @@ func (b *PolicyBook) Current(ctx context.Context) (*gate.Policy, error) {
 	if p == nil {
 		return nil, ErrNoPolicy
 	}
+
 	rec, ok, err := b.journal.Head(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read stream %s: %w", gate.PolicyStream, err)
@@ -122,10 +131,12 @@ func (b *PolicyBook) OnRecord(ctx context.Context) (*gate.Policy, error) {
 	if !found {
 		return nil, ErrNoPolicy
 	}
+
 	serial := rec.Revision + 1
 	if p := b.LastSeen(); p != nil && p.Serial() == serial {
 		return p, nil
 	}
+
 	p := policyIn(rec)
 	b.seen.note(serial, p)
 	if p == nil {

@@ -33,8 +33,10 @@ func (h *PolicyHistory) Read(ctx context.Context) (gate.History, error) {
 	if errors.Is(err, eventstore.ErrStreamNotFound) {
 		return nil, nil
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	for err == nil && h.next <= head.Revision {
 		err = h.readOn(ctx)
 	}
@@ -51,6 +53,7 @@ func (h *PolicyHistory) readOn(ctx context.Context) error {
 		removals := h.all.Removals()
 		h.removals.Store(&removals)
 	}()
+
 	for rec, err := range h.store.ReadStream(ctx, gate.PolicyStream, from) {
 		if _, damaged := errors.AsType[*eventstore.CorruptError](err); damaged {
 			h.next++
@@ -58,12 +61,14 @@ func (h *PolicyHistory) readOn(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
+
 		var loaded gate.Loaded
 		if op.Unmarshal(rec.Data, &loaded) == nil {
 			h.all = append(h.all, loaded)
 		}
 		h.next = rec.Revision + 1
 	}
+
 	if h.next == from {
 		return fmt.Errorf("revision %d is missing", from)
 	}
@@ -87,6 +92,7 @@ func (h *PolicyHistory) AnyRemoved() bool {
 func (b *PolicyBook) Adopt(ctx context.Context, check func(gate.PolicyDocument) error) (*gate.Policy, error) {
 	b.enforcing.Lock()
 	defer b.enforcing.Unlock()
+
 	p, err := b.OnRecord(ctx)
 	if err != nil {
 		return nil, err
@@ -94,6 +100,7 @@ func (b *PolicyBook) Adopt(ctx context.Context, check func(gate.PolicyDocument) 
 	if err := check(p.Document()); err != nil {
 		return nil, err
 	}
+
 	b.current.Store(p)
 	return p, nil
 }

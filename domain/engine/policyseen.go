@@ -29,8 +29,10 @@ type seenPolicy struct {
 func (s *seenPolicy) note(serial uint64, p *gate.Policy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if serial > s.serial {
-		s.serial, s.policy = serial, p
+		s.serial = serial
+		s.policy = p
 	}
 }
 
@@ -44,11 +46,13 @@ func (b *PolicyBook) LastSeen() *gate.Policy {
 // Refresh updates LastSeen from the ledger, if that answers soon.
 func (b *PolicyBook) Refresh(ctx context.Context) {
 	b.seen.mu.Lock()
-	known, retryAt := b.seen.serial, b.seen.retryAt
+	known := b.seen.serial
+	retryAt := b.seen.retryAt
 	b.seen.mu.Unlock()
 	if b.clock.Now().Before(retryAt) {
 		return
 	}
+
 	brief, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	rec, found, err := b.journal.Head(brief)
@@ -68,6 +72,7 @@ func policyIn(rec op.Record) *gate.Policy {
 	if rec.Type != gate.TypeLoaded || op.Unmarshal(rec.Data, &loaded) != nil {
 		return nil
 	}
+
 	p, err := gate.Compile(loaded.Policy, rec.Revision+1)
 	if err != nil {
 		return nil

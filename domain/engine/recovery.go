@@ -92,17 +92,20 @@ func (r *recovery) run(t *leader.Term) {
 		t.SetReady()
 		return
 	}
+
 	// An old copy of the ledger must not end its ops.
 	select {
 	case <-t.HostAsked():
 	case <-t.Context().Done():
 		return
 	}
+
 	var initial sync.WaitGroup
 	defer initial.Wait()
 	for first := true; ; {
 		if !first || !r.mayBeOldCopy() {
-			if s := r.scan(t, first); s != nil && first {
+			s := r.scan(t, first)
+			if s != nil && first {
 				first = false
 				// In the background: an op that can't be read delays launches, but not the next scan.
 				initial.Go(func() {
@@ -111,6 +114,7 @@ func (r *recovery) run(t *leader.Term) {
 				})
 			}
 		}
+
 		if r.cfg.Clock.Wait(t.Context(), r.cfg.RecoverEvery) != nil {
 			return
 		}
@@ -133,18 +137,22 @@ func (r *recovery) scan(t *leader.Term, first bool) *scan {
 		}
 		return nil
 	}
+
 	r.unparkSettled(t.Context(), pending)
 	r.dropReleased(known, pending)
+
 	s := newScan()
 	for _, n := range pending {
 		r.startRecovery(t, n, s, first)
 	}
+
 	if first {
 		// Wait until all ops have been read (see scan): this permit is the last one in the queue.
 		last := r.reads.enqueue()
 		_ = last.wait(t.Context())
 		last.release()
 	}
+
 	s.proceed()
 	return s
 }
@@ -153,22 +161,28 @@ func (r *recovery) scan(t *leader.Term, first bool) *scan {
 // due. The first scan takes up all ops: holds from earlier terms may be out of date, as another instance may
 // have gone on with an op. A job that still owns its op has locked the target before the recovery can.
 func (r *recovery) startRecovery(t *leader.Term, n op.Nonce, s *scan, first bool) {
-	if !r.engine.beginJob() {
+	begun := r.engine.beginJob()
+	if !begun {
 		return // the engine stops, and the term has ended
 	}
-	if !r.holdIfDue(n, first) {
+	held := r.holdIfDue(n, first)
+	if !held {
 		r.engine.jobs.Done()
 		return
 	}
+
 	s.unqueued.Add(1)
 	queued := sync.OnceFunc(s.unqueued.Done)
 	read := r.reads.enqueue() // not in the goroutine, to keep the order of the ops
+
 	go func() {
 		defer r.engine.jobs.Done()
 		defer queued()
 		defer r.release(n)
 		if j := r.jobFor(t, n, read, s, queued); j != nil {
-			defer r.makePreemptible(j, n)()
+			over := r.makePreemptible(j, n)
+			defer over()
+
 			l := newLiveJob(j.Job)
 			l.recovery = j
 			r.engine.run(r.engine.running, l)
@@ -186,6 +200,7 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *permit, s *scan, que
 		}
 		return nil
 	}
+
 	if !o.State.InFlight() {
 		// The op has ended, but its fence may have to be lifted.
 		r.unpark(&o)
@@ -193,6 +208,7 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *permit, s *scan, que
 			return nil
 		}
 	}
+
 	if r.isHeldByRun(t, &o) {
 		return nil
 	}
@@ -204,6 +220,7 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *permit, s *scan, que
 		t.End()
 		return nil
 	}
+
 	j := &recoveryJob{
 		Job: job.NewRecovery(r.cfg.Identity.In(t.Epoch()), r.cfg.Timing, o),
 		onQueued: func() {
@@ -211,6 +228,7 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *permit, s *scan, que
 			s.awaitProceed(t.Context())
 		},
 	}
+
 	if o.State == op.StateStarted {
 		// Its target isn't in use and needs no lock, as no request will be sent: the claimant could still
 		// announce one, but then checks whether it leads, and this instance took over before it read the op.
@@ -249,11 +267,14 @@ func (r *recovery) noteFence(o *op.Op) {
 func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.parkLocked(o, a, mayStillAct)
+
 	parked := r.parked[o.Nonce]
 	if alarm == "" || parked.alarmed {
 		return
 	}
+
 	parked.alarmed = true
 	r.parked[o.Nonce] = parked
 	journal.Alarm(r.cfg.Log, "a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce",
@@ -271,13 +292,15 @@ func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 		a.Detail += ". The request ended with: " + parked.launchError
 	}
 
-	parked.answer, parked.attempt = a, o.Attempt
+	parked.answer = a
+	parked.attempt = o.Attempt
 	parked.tries++
 	backoff := backoffMin
 	for range min(parked.tries-1, 8) {
 		backoff = min(2*backoff, backoffMax)
 	}
 	parked.retryAt = r.cfg.Clock.Now().Add(backoff)
+
 	if o.Started != nil { // otherwise the op can't be read any more, and its target stays as it is
 		parked.target = o.Started.Target.Key()
 		if mayStillAct {
@@ -287,6 +310,7 @@ func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 			r.engine.targets.Unblock(parked.target, string(n))
 		}
 	}
+
 	r.parked[n] = parked
 }
 
@@ -303,6 +327,7 @@ func (e *Engine) Unchecked() map[op.Nonce]bool {
 func (r *recovery) waiting() map[op.Nonce]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	all := maps.Clone(r.progress)
 	for n, f := range r.fences {
 		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later",
@@ -322,13 +347,17 @@ func (r *recovery) noteProgress(j *job.Job, cmd job.Command, unanswered bool) bo
 	if !j.Recovering() && !unanswered && !was {
 		return false
 	}
+
 	what := j.WaitsFor(cmd)
 	n := j.Op().Nonce
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if j.TaskIsActive() {
 		delete(r.unchecked, n)
 	}
+
 	switch {
 	case what == "":
 	case !j.Recovering() && !unanswered:

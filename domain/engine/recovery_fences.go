@@ -42,6 +42,7 @@ func (r *recovery) noteFenceLocked(o *op.Op) {
 func (r *recovery) restartFenceTimes() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for n, f := range r.fences {
 		f.since = r.cfg.Clock.Now()
 		r.fences[n] = f
@@ -53,9 +54,11 @@ func (r *recovery) restartFenceTimes() {
 func (r *recovery) dropFenceLocked(n op.Nonce) {
 	gone, known := r.fences[n]
 	delete(r.fences, n)
+
 	for other, f := range r.fences {
 		if known && f.target == gone.target {
-			f.since, f.voidAt = later(f.since, gone.since), later(f.voidAt, gone.voidAt)
+			f.since = later(f.since, gone.since)
+			f.voidAt = later(f.voidAt, gone.voidAt)
 			r.fences[other] = f
 		}
 	}
@@ -74,6 +77,7 @@ func (r *recovery) mayLift(t *leader.Term, o *op.Op) bool {
 func (r *recovery) knownFences() []op.Nonce {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	known := make([]op.Nonce, 0, len(r.fences))
 	for n := range r.fences {
 		known = append(known, n)
@@ -88,6 +92,7 @@ func (r *recovery) dropReleased(known, listed []op.Nonce) {
 	for _, n := range listed {
 		isListed[n] = true
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, n := range known {
@@ -103,8 +108,10 @@ func (r *recovery) protectedBy(o op.Op, f host.Fence) string {
 	if f.Protection != nil || f.Digest == "" {
 		return ""
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for n, other := range r.fences {
 		if n == o.Nonce || other.target != o.Started.Target.Key() {
 			continue
@@ -121,8 +128,10 @@ func (r *recovery) whyFenced(in op.Intent) op.Obstacle {
 	if !in.About().ChangesConfig {
 		return op.Obstacle{}
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	last, stands := r.newestFenceLocked(in.Target.Key())
 	if !stands {
 		return op.Obstacle{}
@@ -135,6 +144,7 @@ func (r *recovery) whyFenced(in op.Intent) op.Obstacle {
 func (r *recovery) whyProtected(target string) op.Obstacle {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for n, p := range r.parked {
 		if p.target == target {
 			return op.Becausef("writ can't tell yet what has become of operation %s on this guest, "+
@@ -142,6 +152,7 @@ func (r *recovery) whyProtected(target string) op.Obstacle {
 				p.answer.OpID, n.Short())
 		}
 	}
+
 	last, stands := r.newestFenceLocked(target)
 	due := last.since.Add(r.cfg.Timing.LiftFence)
 	switch {

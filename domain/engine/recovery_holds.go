@@ -42,6 +42,7 @@ func (r *recovery) hold(n op.Nonce) {
 func (r *recovery) release(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.holds[n]--
 	if r.holds[n] <= 0 {
 		delete(r.holds, n)
@@ -55,6 +56,7 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 	now := r.cfg.Clock.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	parked, isParked := r.parked[n]
 	parkedBacksOff := isParked && now.Before(parked.retryAt)
 	backsOff := parkedBacksOff || now.Before(r.fences[n].retryAt)
@@ -62,6 +64,7 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 	if !first && (busy || backsOff) {
 		return false
 	}
+
 	// Before the op is read, so that people can't settle it between the reading and the first append.
 	r.holds[n]++
 	if r.holds[n] == 1 {
@@ -82,6 +85,7 @@ func (r *recovery) isHeldByRun(t *leader.Term, o *op.Op) bool {
 	ready := t.IsReady()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.holds[o.Nonce] > 1 && (ready || o.State == op.StateStarted) {
 		delete(r.progress, o.Nonce) // recovery isn't working on it
 		return true
@@ -94,6 +98,7 @@ func (r *recovery) isHeldByRun(t *leader.Term, o *op.Op) bool {
 func (r *recovery) holdExclusively(ctx context.Context, n op.Nonce) bool {
 	r.beginPreempt(n)
 	defer r.endPreempt(n)
+
 	for waited := time.Duration(0); ; waited += preemptPoll {
 		r.mu.Lock()
 		free := r.holds[n] == 0
@@ -101,6 +106,7 @@ func (r *recovery) holdExclusively(ctx context.Context, n op.Nonce) bool {
 			r.holds[n]++
 		}
 		r.mu.Unlock()
+
 		if free || waited >= preemptTimeout || r.cfg.Clock.Wait(ctx, preemptPoll) != nil {
 			return free
 		}
@@ -110,6 +116,7 @@ func (r *recovery) holdExclusively(ctx context.Context, n op.Nonce) bool {
 func (r *recovery) beginPreempt(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.preempting[n]++
 	for _, j := range r.preemptible[n] {
 		j.preempt()
@@ -119,6 +126,7 @@ func (r *recovery) beginPreempt(n op.Nonce) {
 func (r *recovery) endPreempt(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.preempting[n]--
 	if r.preempting[n] <= 0 {
 		delete(r.preempting, n)
@@ -129,14 +137,17 @@ func (r *recovery) endPreempt(n op.Nonce) {
 func (r *recovery) makePreemptible(j *recoveryJob, n op.Nonce) (over func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	j.preempted, j.preempt = context.WithCancel(r.engine.stopping)
 	r.preemptible[n] = append(r.preemptible[n], j)
 	if r.preempting[n] > 0 {
 		j.preempt()
 	}
+
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
+
 		j.preempt()
 		r.preemptible[n] = slices.DeleteFunc(r.preemptible[n], func(o *recoveryJob) bool { return o == j })
 		if len(r.preemptible[n]) == 0 {

@@ -31,17 +31,20 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		r.retryLiftAfter(n, liftRetry, why.String())
 		return job.FenceLifted{Err: why.Err()}
 	}
+
 	if r.cfg.Timing.LiftFence == 0 {
 		return job.FenceLifted{Lifting: host.Lifting{
 			State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. " +
 				"To remove it: " + unprotectCommand(c.Announced),
 		}}
 	}
+
 	x := r.cfg.Executors[c.Announced.Class]
 	if x == nil {
 		r.retryLiftAfter(n, liftRetry, host.ErrClassNotSupported.Error())
 		return job.FenceLifted{Err: host.ErrClassNotSupported}
 	}
+
 	// Another instance may take over right after this check. This one's write still only lifts a protection
 	// that is due, and only if the configuration is the one on record. But the successor may lift it first,
 	// launch, and fence again, with the same configuration. So the write must leave soon or never.
@@ -49,6 +52,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		r.retryLiftAfter(n, liftRetry, why.String())
 		return job.FenceLifted{Err: why.Err()}
 	}
+
 	dueHere, dueOnHost, alone := r.liftDue(n)
 	if wait := dueHere.Sub(r.cfg.Clock.Now()); wait > 0 {
 		// Even if people have lifted the protection: the next attempt would free the VMID, and the late
@@ -57,9 +61,11 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		r.cfg.Log.Info("the guest stays protected for a while, as a lost request may still arrive", "op_id", j.Op().OpID, "pause", wait)
 		return job.FenceLifted{Lifting: host.Lifting{State: host.NotYet}}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, liftTimeout)
 	defer cancel()
 	got, err := x.LiftFence(ctx, c.Announced, c.Fenced, dueOnHost)
+
 	switch {
 	case err != nil && !host.IsDefinite(err):
 		// The write may still be on its way in the host, for at most as long as any request.
@@ -72,8 +78,9 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		r.retryLiftAfter(n, liftRetry, "")
 	case got.State == host.NotYet && r.cfg.Clock.Now().Sub(dueHere) >= giveUpLiftAfter:
 		// For example a stale lock, which people must remove.
-		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. To remove it: %s", giveUpLiftAfter,
-			got.Reason, unprotectCommand(c.Announced))
+		got.State = host.LeftToPeople
+		got.Reason = fmt.Sprintf("it could not be lifted for %s: %s. To remove it: %s",
+			giveUpLiftAfter, got.Reason, unprotectCommand(c.Announced))
 	case got.State == host.NotYet:
 		r.retryLiftAfter(n, liftRetry, got.Reason)
 	}
@@ -87,18 +94,22 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 func (r *recovery) liftDue(n op.Nonce) (dueHere, dueOnHost time.Time, alone bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	own, known := r.fences[n]
 	if !known {
 		return never, never, false
 	}
+
 	alone = true
 	for _, f := range r.fences {
 		if f.target != own.target {
 			continue
 		}
-		dueHere, dueOnHost = later(dueHere, f.since), later(dueOnHost, f.voidAt)
+		dueHere = later(dueHere, f.since)
+		dueOnHost = later(dueOnHost, f.voidAt)
 		alone = alone && (own.protection != nil || f.protection == nil)
 	}
+
 	return dueHere.Add(r.cfg.Timing.LiftFence), dueOnHost.Add(r.cfg.Timing.LiftFence), alone
 }
 
@@ -109,8 +120,10 @@ var never = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 func (r *recovery) retryLiftAfter(n op.Nonce, d time.Duration, why string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if f, ok := r.fences[n]; ok {
-		f.retryAt, f.why = r.cfg.Clock.Now().Add(d), op.Because(why)
+		f.retryAt = r.cfg.Clock.Now().Add(d)
+		f.why = op.Because(why)
 		r.fences[n] = f
 	}
 }
@@ -127,11 +140,13 @@ func (r *recovery) handOverFences(ctx context.Context, t *leader.Term, settled *
 		}
 	}
 	r.mu.Unlock()
+
 	for _, n := range on {
 		o, err := journal.LoadOp(ctx, r.cfg.Store, r.cfg.Store.LedgerID(), n)
 		if err != nil {
 			return err
 		}
+
 		if o.FenceStands() {
 			h := r.resolutionHeader(t, r.engine.detector.Now(), o)
 			reason := fmt.Sprintf(
@@ -141,11 +156,13 @@ func (r *recovery) handOverFences(ctx context.Context, t *leader.Term, settled *
 			if err != nil {
 				return err
 			}
+
 			if done := journal.AppendRecord(ctx, r.cfg.Store, n.Stream(), rec); done.Outcome != journal.AppendOK {
 				return fmt.Errorf("leave the protection to people: %w", done.Err)
 			}
 			o = after
 		}
+
 		r.mu.Lock()
 		r.noteFenceLocked(&o)
 		r.mu.Unlock()

@@ -22,6 +22,7 @@ func (r *recovery) mayStillAct(ctx context.Context, h op.Header, o *op.Op, await
 		}
 		return r.childMayAct(ctx, o, t), false, raised
 	}
+
 	f := r.fenceBeforeSettling(ctx, h, o)
 	why, active = r.mayActDespiteFence(ctx, o, f, awaitListing)
 	return why, active, f
@@ -36,6 +37,7 @@ func (r *recovery) fenceBeforeSettling(ctx context.Context, h op.Header, o *op.O
 			f.RestsOn = r.protectedBy(*o, f.Fence)
 			return f
 		}
+
 		rec, after, err := o.Propose(job.UnrecordedFence(h, o, f))
 		if err != nil {
 			return job.Fenced{Err: err}
@@ -51,6 +53,8 @@ func (r *recovery) fenceBeforeSettling(ctx context.Context, h op.Header, o *op.O
 // mayActDespiteFence is mayStillAct for an attempt behind a fence.
 func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fenced, awaitListing bool) (why op.Obstacle, active bool) {
 	s := r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
+
+	// A task can run for some seconds before it is listed.
 	pause := r.cfg.Timing.HostRetry
 	awaitListing = awaitListing && f.Err == nil && f.Fence.Confirmed
 	for try := 1; awaitListing && try < r.cfg.Timing.FindTries; try++ {
@@ -63,6 +67,7 @@ func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fence
 		pause = min(2*pause, r.cfg.Timing.HostRetryMax)
 		s = r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
 	}
+
 	if s.Err == nil && s.Search.Exact {
 		for _, upid := range s.Search.UPIDs {
 			if _, why, active := r.checkTaskEnded(ctx, upid); active {
@@ -70,6 +75,7 @@ func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fence
 			}
 		}
 	}
+
 	switch {
 	case f.Err != nil:
 		return op.Because("the fence could not be raised: " + journal.FitText(f.Err.Error())), false

@@ -47,12 +47,15 @@ func (r *recovery) noteLaunchError(o *op.Op, err error) {
 func (r *recovery) parkUnreadable(o *op.Op, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if _, known := r.parked[o.Nonce]; !known {
 		journal.Alarm(r.cfg.Log, "an op in flight can't be read as one; it is left as it is",
 			"nonce", o.Nonce.Short(), "err", journal.Redacted(o.Nonce, err))
 	}
+
 	a := job.AnswerFor(o)
-	a.Outcome, a.Detail = job.Corrupt, journal.Redacted(o.Nonce, err)
+	a.Outcome = job.Corrupt
+	a.Detail = journal.Redacted(o.Nonce, err)
 	r.parkLocked(o, a, true)
 }
 
@@ -60,6 +63,7 @@ func (r *recovery) parkUnreadable(o *op.Op, err error) {
 func (r *recovery) unpark(o *op.Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if parked, ok := r.parked[o.Nonce]; ok && parked.attempt <= o.Attempt {
 		r.engine.targets.Unblock(parked.target, string(o.Nonce))
 		delete(r.parked, o.Nonce)
@@ -72,6 +76,7 @@ func (r *recovery) unparkSettled(ctx context.Context, pending []op.Nonce) {
 	for _, n := range pending {
 		listed[n] = true
 	}
+
 	r.mu.Lock()
 	var gone []op.Nonce
 	for n := range r.parked {
@@ -80,6 +85,7 @@ func (r *recovery) unparkSettled(ctx context.Context, pending []op.Nonce) {
 		}
 	}
 	r.mu.Unlock()
+
 	slices.Sort(gone) // for reproducible simulations
 	for _, n := range gone {
 		if o, err := r.load(ctx, n); err == nil && !o.State.InFlight() {
@@ -99,10 +105,12 @@ func (r *recovery) parkedAnswer(n op.Nonce) job.Answer {
 func (r *recovery) unresolved() []job.Answer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	answers := make([]job.Answer, 0, len(r.parked))
 	for _, p := range r.parked {
 		answers = append(answers, p.answer)
 	}
+
 	slices.SortFunc(answers, func(a, b job.Answer) int { return a.Since.Compare(b.Since) })
 	return answers
 }

@@ -19,6 +19,7 @@ func (r *recovery) readInFlight(ctx context.Context, n op.Nonce, p *permit, s *s
 		if err == nil || errors.As(err, &corrupt) || ctx.Err() != nil {
 			return o, err
 		}
+
 		s.proceed() // ops that were read don't wait for this one
 		r.cfg.Log.Warn("an op in flight could not be read, trying again", "nonce", n.Short(), "err", journal.Redacted(n, err))
 		if r.cfg.Clock.Wait(ctx, pause) != nil {
@@ -57,6 +58,7 @@ func acquire(semaphore chan struct{}, j *recoveryJob) (done func()) {
 	if j == nil {
 		return func() {}
 	}
+
 	select {
 	case semaphore <- struct{}{}:
 		return func() { <-semaphore }
@@ -107,6 +109,7 @@ func newFairSemaphore(permits int) *fairSemaphore { return &fairSemaphore{free: 
 func (s *fairSemaphore) enqueue() *permit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	p := &permit{s, make(chan struct{})}
 	if s.free > 0 {
 		s.free--
@@ -130,14 +133,17 @@ func (p *permit) wait(ctx context.Context) error {
 func (p *permit) release() {
 	p.semaphore.mu.Lock()
 	defer p.semaphore.mu.Unlock()
+
 	if i := slices.Index(p.semaphore.queue, p); i >= 0 {
 		p.semaphore.queue = slices.Delete(p.semaphore.queue, i, i+1)
 		return
 	}
+
 	if len(p.semaphore.queue) == 0 {
 		p.semaphore.free++
 		return
 	}
+
 	close(p.semaphore.queue[0].granted)
 	p.semaphore.queue = p.semaphore.queue[1:]
 }

@@ -17,13 +17,15 @@ import (
 // resolution. If a job works on the op, or the op has changed since the resolution was signed, settle returns
 // Conflict and changes nothing.
 func (r *recovery) settle(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, resolved *op.Resolved) job.Answer {
-	if !r.holdExclusively(ctx, doc.Nonce) {
+	held := r.holdExclusively(ctx, doc.Nonce)
+	if !held {
 		return job.Answer{
 			Outcome: job.Conflict, Nonce: doc.Nonce,
 			Detail: "the op is being worked on right now; look at it again and settle it then",
 		}
 	}
 	defer r.release(doc.Nonce)
+
 	a := r.settleHeld(ctx, t, now, doc, resolved)
 	if a.Outcome == job.Succeeded || a.Outcome == job.Failed {
 		r.unpark(&op.Op{Nonce: doc.Nonce, Attempt: a.Attempt})
@@ -48,9 +50,11 @@ func (r *recovery) settleHeld(
 			Detail: "the ledger could not be read: " + journal.Redacted(doc.Nonce, err),
 		}
 	}
+
 	conflict := func(format string, args ...any) job.Answer {
 		a := job.AnswerFor(&o)
-		a.Outcome, a.Detail = job.Conflict, fmt.Sprintf(format, args...)
+		a.Outcome = job.Conflict
+		a.Detail = fmt.Sprintf(format, args...)
 		return a
 	}
 	switch {
@@ -63,6 +67,7 @@ func (r *recovery) settleHeld(
 			"look again and sign another resolution",
 			doc.Revision, o.Tail.Next-1)
 	}
+
 	h := r.resolutionHeader(t, now, o)
 	why, active, raised := r.mayStillAct(ctx, h, &o, doc.Effect == op.EffectNone)
 	switch {
@@ -77,13 +82,17 @@ func (r *recovery) settleHeld(
 		// People decide. What may still act is fenced as far as possible.
 		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", why.String())
 	}
-	events, fenced := verdictEvents(h, &o, doc, resolved), o.Fenced
+
+	events := verdictEvents(h, &o, doc, resolved)
+	fenced := o.Fenced
 	if doc.Effect == op.EffectNone && o.State == op.StateLaunching {
 		if unrecorded := job.UnrecordedFence(h, &o, raised); unrecorded != nil {
 			// Together with the verdict, so that the guest's protection is lifted like any other.
-			events, fenced = append([]op.Event{unrecorded}, events...), unrecorded
+			events = append([]op.Event{unrecorded}, events...)
+			fenced = unrecorded
 		}
 	}
+
 	if doc.Effect != op.EffectNone || fenced == nil || fenced.VoidAt.IsZero() {
 		// The op's request may still act, so the release of another op's fence must not end the guest's
 		// protection.
@@ -95,6 +104,7 @@ func (r *recovery) settleHeld(
 			}
 		}
 	}
+
 	a := r.appendVerdict(ctx, o, events)
 	settled := a.Outcome == job.Succeeded || a.Outcome == job.Failed
 	if settled && doc.Effect != op.EffectNone && raised.Fence.Digest != "" {
@@ -105,11 +115,14 @@ func (r *recovery) settleHeld(
 }
 
 func (r *recovery) resolutionHeader(t *leader.Term, now time.Time, o op.Op) op.Header {
-	h, who := o.Started.Header, r.cfg.Identity.In(t.Epoch())
+	h := o.Started.Header
+	who := r.cfg.Identity.In(t.Epoch())
 	h.Agent = who.Site.Agent
 	h.Instance = who.Instance
 	h.Epoch = who.Epoch
+
 	h.At = now.UTC()
+	// The events of an op must not go back in time, even if the clock has.
 	if h.At.Before(o.Since) {
 		h.At = o.Since
 	}
@@ -124,6 +137,7 @@ func verdictEvents(h op.Header, o *op.Op, doc signedop.Resolution, resolved *op.
 			Message: "settled by a signed resolution: " + doc.Reason, Resolution: resolved,
 		}}
 	}
+
 	succeeded := &op.Succeeded{
 		Header: h, ExitStatus: op.ExitResolved, Resolution: resolved,
 		Evidence: op.Evidence{
@@ -143,12 +157,14 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 	if err != nil {
 		return job.Answer{Outcome: job.Corrupt, Nonce: o.Nonce, OpID: o.OpID, State: o.State, Detail: journal.Redacted(o.Nonce, err)}
 	}
+
 	if err := r.engine.carryKeep(ctx, &o, recs[len(recs)-1]); err != nil {
 		return job.Answer{
 			Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
 			Detail: "nothing was settled: the guest's keep can't be updated: " + journal.Redacted(o.Nonce, err) + "; submit it again",
 		}
 	}
+
 	switch done := journal.AppendRecord(ctx, r.cfg.Store, o.Nonce.Stream(), recs...); done.Outcome {
 	case journal.AppendOK:
 		r.mu.Lock()
@@ -157,7 +173,8 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 		return job.AnswerFor(&after)
 	case journal.AppendLost:
 		a := job.AnswerFor(&o)
-		a.Outcome, a.Detail = job.Conflict, "the op has changed meanwhile; look again and sign another resolution"
+		a.Outcome = job.Conflict
+		a.Detail = "the op has changed meanwhile; look again and sign another resolution"
 		return a
 	case journal.AppendRefused, journal.AppendUnknown:
 		return job.Answer{

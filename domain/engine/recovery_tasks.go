@@ -17,6 +17,7 @@ func (r *recovery) findTasks(ctx context.Context, c job.FindTasks) job.TasksFoun
 	if x == nil {
 		return job.TasksFound{Err: host.ErrClassNotSupported}
 	}
+
 	s, err := x.FindTasks(ctx, c.Announced)
 	return job.TasksFound{Search: s, Err: err}
 }
@@ -31,6 +32,7 @@ func (r *recovery) raiseFence(ctx context.Context, o op.Op, c job.RaiseFence) jo
 	case moved:
 		return job.Fenced{MovedOn: true}
 	}
+
 	f := r.raiseFenceOnHost(ctx, c)
 	f.RestsOn = r.protectedBy(o, f.Fence)
 	return f
@@ -40,6 +42,7 @@ func (r *recovery) raiseFence(ctx context.Context, o op.Op, c job.RaiseFence) jo
 func (r *recovery) movedOn(ctx context.Context, o op.Op) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.AppendTimeout)
 	defer cancel()
+
 	rec, _, err := journal.NewAppender(r.cfg.Store, o.Nonce.Stream()).Head(ctx)
 	return rec.Revision+1 != o.Tail.Next, err
 }
@@ -49,6 +52,7 @@ func (r *recovery) raiseFenceOnHost(ctx context.Context, c job.RaiseFence) job.F
 	if x == nil {
 		return job.Fenced{Err: host.ErrClassNotSupported}
 	}
+
 	f, err := x.Fence(ctx, c.Announced, c.Recorded)
 	return job.Fenced{Fence: f, Err: err}
 }
@@ -59,6 +63,7 @@ func (r *recovery) takeTask(ctx context.Context, c job.TakeTask) job.TaskTaken {
 	if other, err := r.isOtherAttemptsTask(ctx, c); other || err != nil {
 		return job.TaskTaken{Err: err}
 	}
+
 	stream := op.UPIDStream(c.UPID)
 	data, err := op.Marshal(op.UPIDAdopted{
 		UPID: c.UPID, OpID: c.OpID, Agent: r.cfg.Identity.Site.Agent, Instance: r.cfg.Identity.Instance, At: r.cfg.Clock.Now().UTC(),
@@ -70,6 +75,7 @@ func (r *recovery) takeTask(ctx context.Context, c job.TakeTask) job.TaskTaken {
 	if err != nil {
 		return job.TaskTaken{Err: err}
 	}
+
 	switch done := journal.AppendRecord(ctx, r.cfg.Store, stream, rec); done.Outcome {
 	case journal.AppendOK:
 		return job.TaskTaken{Ours: true}
@@ -77,6 +83,7 @@ func (r *recovery) takeTask(ctx context.Context, c job.TakeTask) job.TaskTaken {
 		return job.TaskTaken{Err: done.Err}
 	case journal.AppendLost:
 	}
+
 	// The task is taken, perhaps by this very attempt before a crash.
 	head, err := r.cfg.Store.Head(ctx, eventstore.StreamID(stream))
 	if err != nil {
@@ -101,10 +108,12 @@ func (r *recovery) isOtherAttemptsTask(ctx context.Context, c job.TakeTask) (boo
 		if rec.Type == op.TypeStarted || rec.Type == op.TypeLaunching || rec.Type == op.TypeVoided {
 			continue
 		}
+
 		ev, err := op.Decode(rec.Type, rec.Data)
 		if err != nil {
 			continue // a corrupt stream only affects its own op
 		}
+
 		h := op.HeaderOf(ev)
 		settled := false
 		switch ev := ev.(type) {
@@ -118,6 +127,7 @@ func (r *recovery) isOtherAttemptsTask(ctx context.Context, c job.TakeTask) (boo
 		case *op.Succeeded:
 			settled = ev.Resolution != nil
 		}
+
 		if settled && !known[h.OpID] && h.Target.Key() == c.Target.Key() {
 			return true, nil
 		}
@@ -131,6 +141,7 @@ func (r *recovery) probe(ctx context.Context, c job.ProbeHost) job.Probed {
 	if x == nil {
 		return job.Probed{Err: host.ErrClassNotSupported}
 	}
+
 	f, err := x.Probe(ctx, c.Announced, c.ExitStatus, c.Log)
 	return job.Probed{Finding: f, Err: err}
 }

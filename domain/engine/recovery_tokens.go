@@ -76,6 +76,7 @@ func destroyedFromBin(o *op.Op) bool {
 	if o.Succeeded == nil || o.Succeeded.Resolution != nil {
 		return false
 	}
+
 	u, err := signedop.Parse(o.Started.Envelope)
 	return err == nil && job.DestroysFromBin(u.UnverifiedDocument())
 }
@@ -107,6 +108,7 @@ func (r *recovery) sweepTokens(t *leader.Term) {
 	if r.cfg.RollbackDetection.Register == nil || r.cfg.RollbackDetection.Announced == nil {
 		return
 	}
+
 	for _, begun := range []<-chan struct{}{t.HostAsked(), t.Ready()} {
 		select {
 		case <-begun:
@@ -114,11 +116,13 @@ func (r *recovery) sweepTokens(t *leader.Term) {
 			return
 		}
 	}
+
 	s := &tokenSweep{recovery: r, term: t, recheckAt: make(map[string]time.Time)}
 	for r.cfg.Clock.Wait(t.Context(), sweepEvery) == nil {
 		if !s.mayRemove() {
 			continue
 		}
+
 		err := s.run()
 		if swept := r.cfg.RollbackDetection.Swept; swept != nil {
 			swept(err)
@@ -140,20 +144,24 @@ func (s *tokenSweep) mayRemove() bool {
 }
 
 func (s *tokenSweep) run() error {
-	r, ctx := s.recovery, s.term.Context()
+	r := s.recovery
+	ctx := s.term.Context()
 	kept, hostNow, err := r.cfg.RollbackDetection.Register.Kept(ctx)
 	if err != nil {
 		return err
 	}
+
 	// The earlier clock counts, as it removes less.
 	now := r.engine.detector.Now()
 	if hostNow.Before(now) {
 		now = hostNow
 	}
+
 	removable, newest, err := s.selectRemovable(ctx, kept, now)
 	if err != nil {
 		return err
 	}
+
 	for _, id := range removable {
 		if !s.mayRemove() {
 			return nil
@@ -167,6 +175,7 @@ func (s *tokenSweep) run() error {
 			return err
 		}
 	}
+
 	if !s.needsRetire || newest == "" || !s.mayRemove() {
 		return nil
 	}
@@ -198,6 +207,7 @@ func (s *tokenSweep) selectRemovable(
 		}
 	}
 	slices.SortStableFunc(ours, func(a, b known) int { return cmp.Compare(a.Position, b.Position) })
+
 	keep := make(map[string]time.Time, len(ours))
 	for _, k := range ours {
 		until := s.recheckAt[k.ID]
@@ -205,6 +215,7 @@ func (s *tokenSweep) selectRemovable(
 			keep[k.ID] = until
 			continue
 		}
+
 		from, ended, err := s.removableFrom(ctx, k.KeptCredential, k.Announcement, ours[len(ours)-1].Position)
 		switch {
 		case err != nil:
@@ -223,6 +234,7 @@ func (s *tokenSweep) selectRemovable(
 			keep[k.ID] = slices.MinFunc([]time.Time{from, now.Add(tokenGrace)}, time.Time.Compare)
 		}
 	}
+
 	s.recheckAt = keep
 	return removable, newest, nil
 }
@@ -239,6 +251,7 @@ func (s *tokenSweep) removableFrom(
 	if a.Nonce == "" {
 		return noted, !noted.IsZero(), nil
 	}
+
 	o, err := s.recovery.load(ctx, a.Nonce)
 	var corrupt *op.CorruptStreamError
 	if errors.As(err, &corrupt) {
@@ -247,6 +260,7 @@ func (s *tokenSweep) removableFrom(
 	if err != nil {
 		return time.Time{}, false, err
 	}
+
 	from, known := unneededFrom(&o)
 	if sooner := o.Since.Add(BinCredentialLifetime); known && sooner.Before(from) && destroyedFromBin(&o) {
 		end, err := s.recovery.cfg.Store.Head(ctx, eventstore.StreamID(a.Nonce.Stream()))
@@ -257,6 +271,7 @@ func (s *tokenSweep) removableFrom(
 			from = sooner // older versions have noted the writ's expiry in their credentials, which still counts below
 		}
 	}
+
 	if known && !(o.Started.Keyless && launchIsOver(&o)) {
 		from = later(from, noted)
 		if k.Ends.IsZero() {

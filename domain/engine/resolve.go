@@ -26,12 +26,14 @@ import (
 //
 // In all these cases, the op doesn't change.
 func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Answer {
-	if !e.beginJob() {
+	begun := e.beginJob()
+	if !begun {
 		return job.Answer{Outcome: job.Unavailable, Detail: "the service is stopping; nothing was settled"}
 	}
 	defer e.jobs.Done()
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
+
 	t := e.elector.ReadyTerm()
 	if t == nil {
 		// The first scan may be about to take up this very op. If another instance leads, it must settle the
@@ -42,6 +44,7 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 		}
 		return job.Answer{Outcome: job.Unavailable, Detail: why + "; nothing was settled, submit the resolution again"}
 	}
+
 	policy, err := e.cfg.Policies.Current(ctx)
 	if err != nil {
 		return job.Answer{Outcome: job.Unavailable, Detail: "no policy can be applied: " + err.Error()}
@@ -51,6 +54,7 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 	if !d.Allowed() {
 		return e.refuseResolution(now, d, raw, caller) //nolint:contextcheck // recorded whether the caller stays or not
 	}
+
 	doc := d.Verified.Resolution()
 	return e.recovery.settle(ctx, t, now, doc, &op.Resolved{
 		Envelope: raw, PayloadSHA256: d.Verified.Digest(), Signers: d.Signers, Role: d.Role, PolicySerial: d.PolicySerial,
@@ -67,6 +71,7 @@ func (e *Engine) refuseResolution(now time.Time, d gate.ResolutionDecision, raw 
 	if u, err := signedop.ParseResolution(raw); err == nil {
 		r.NonceShort = u.Nonce().Short()
 	}
+
 	_ = e.recordRefusal(r) // which logs errors
 	return job.Answer{Outcome: job.RefusedByGate, Reason: d.Reason, Detail: d.Detail}
 }
@@ -85,16 +90,19 @@ func (e *Engine) whileRunning(ctx context.Context) (context.Context, context.Can
 // submitted. At the leader, a caller's void also ends an attempt that isn't announced yet. For any other op
 // that is in flight or has ended, Void changes nothing and returns its status. It may be repeated.
 func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
-	if !e.beginJob() {
+	begun := e.beginJob()
+	if !begun {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the service is stopping; the writ may still run"}
 	}
 	defer e.jobs.Done()
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
+
 	a := e.recordVoid(ctx, n, by, reason)
 	if a.Outcome != job.Voided {
 		return a
 	}
+
 	if err := journal.ConfirmOpen(ctx, e.cfg.Store); err != nil {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error() + "; the writ may still run", Lasting: refusal.IsLasting(err)}
 	}
@@ -114,6 +122,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 				Detail: "the ledger could not be read: " + journal.Redacted(n, err) + "; the writ may still run",
 			}
 		}
+
 		h := e.voidHeader(o) // one time for the whole append, whose events must not go back in time
 		events := []op.Event{&op.Voided{Header: h, Reason: journal.FitText(reason), VoidedBy: journal.FitName(by)}}
 		mayEndAttempt := o.State == op.StateStarted && !o.Keyless() && bin.IsCaller(by) && h.Epoch != 0
@@ -125,6 +134,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 			ended := &op.Failed{Header: h, Kind: op.KindInterrupted, Effect: op.EffectNone, Message: "it was voided" + op.NothingSent}
 			events = []op.Event{ended, events[0]}
 		}
+
 		left := ""
 		if o.FenceStands() {
 			// No job will lift the protection later, as nothing follows a voided writ.
@@ -132,10 +142,12 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 				"Remove the protection in a few minutes: " + unprotectCommand(o.Launching)
 			events = []op.Event{&op.FenceReleased{Header: h, Reason: left}, events[0]}
 		}
+
 		recs, after, err := journal.ProposeAll(o, events)
 		if err != nil {
 			return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: journal.Redacted(n, err)}
 		}
+
 		switch done := journal.AppendRecord(ctx, e.cfg.Store, n.Stream(), recs...); done.Outcome {
 		case journal.AppendOK:
 			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", journal.FitName(by))
@@ -168,7 +180,8 @@ func (e *Engine) voidHeader(o op.Op) op.Header {
 		At: e.detector.Now().UTC(),
 	}
 	if o.Started != nil {
-		h.Class, h.Target = o.Started.Class, o.Started.Target
+		h.Class = o.Started.Class
+		h.Target = o.Started.Target
 	}
 	if h.At.Before(o.Since) {
 		h.At = o.Since

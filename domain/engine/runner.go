@@ -45,12 +45,15 @@ func newLiveJob(j *job.Job) *liveJob {
 func (e *Engine) run(caller context.Context, l *liveJob) {
 	defer e.endJob(l)
 	l.look = host.HandedOn(caller)
+
 	e.beginTrace(caller, l)
 	defer l.endTrace()
+
 	asking, cancel := context.WithCancel(caller)
 	defer cancel()
 	// Before the claim, the job can be dropped at any time, and must not delay Stop.
 	defer context.AfterFunc(e.stopping, cancel)()
+
 	cmd := l.job.Begin(e.detector.Now())
 	for {
 		if f, ok := cmd.(job.Finish); ok {
@@ -58,6 +61,7 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 			e.logEnd(l)
 			return
 		}
+
 		ctx := e.contextFor(l, cmd)
 		if !l.job.Committed() {
 			ctx = asking
@@ -66,13 +70,16 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 			l.heldOp = l.job.Op().Nonce
 			e.recovery.hold(l.heldOp)
 		}
+
 		l.unanswered = e.recovery.noteProgress(l.job, cmd, l.unanswered)
 		l.traceStage()
+
 		res, killed := e.carryOut(l.traceContext(ctx), l, cmd)
 		if killed {
 			l.answer = killedAnswer(l.job)
 			return
 		}
+
 		cmd = l.job.Step(e.detector.Now(), res)
 		if l.job.Claimed() {
 			e.accept(l)
@@ -102,7 +109,8 @@ func killedAnswer(j *job.Job) job.Answer {
 	a := job.AnswerFor(&o)
 	a.Detail += "; the service stopped while it was under way"
 	if !j.Claimed() {
-		a.Outcome, a.Uncertain = job.Unavailable, true
+		a.Outcome = job.Unavailable
+		a.Uncertain = true
 		a.Detail = "the service stopped before the claim was certain; " + j.WhatNext()
 	}
 	return a
@@ -115,8 +123,10 @@ func (e *Engine) accept(l *liveJob) {
 		return
 	default:
 	}
+
 	o := l.job.Op()
 	l.acceptance = job.AnswerFor(&o)
+
 	e.mu.Lock()
 	// Two jobs can have the same op: a job of an earlier term and a recovery, or a recovery and a new
 	// attempt. Wait follows the later attempt, or else the first job.
@@ -124,16 +134,19 @@ func (e *Engine) accept(l *liveJob) {
 		e.live[o.Nonce] = l
 	}
 	e.mu.Unlock()
+
 	if l.recovery == nil {
 		// The claim shows that the attempt before has ended without effect, so it no longer blocks the target.
 		e.recovery.unpark(&op.Op{Nonce: o.Nonce, Attempt: o.Attempt - 1})
 	}
+
 	close(l.accepted)
 }
 
 // endJob releases everything that a job held, and wakes the waiters.
 func (e *Engine) endJob(l *liveJob) {
 	o := l.job.Op()
+
 	e.mu.Lock()
 	if l.queued {
 		e.queued--
@@ -151,6 +164,7 @@ func (e *Engine) endJob(l *liveJob) {
 		}
 	}
 	e.mu.Unlock()
+
 	if l.job.Claimed() && !o.State.InFlight() {
 		e.recovery.unpark(&o)
 	}
@@ -160,12 +174,14 @@ func (e *Engine) endJob(l *liveJob) {
 			c.OpID, c.UPID)
 		e.targets.Block(l.job.Intent().Target.Key(), targetlock.Blocker{ID: c.UPID, Why: why, Harmless: isHarmless(l.job.Intent())})
 	}
+
 	if l.target != nil {
 		e.targets.Unlock(l.target)
 	}
 	if l.heldOp != "" {
 		e.recovery.release(l.heldOp)
 	}
+
 	close(l.done)
 }
 
@@ -173,6 +189,7 @@ func (e *Engine) endJob(l *liveJob) {
 func (e *Engine) destroysGuest() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	for _, l := range e.live {
 		if l.job.Intent().About().Takes == class.TakesGuest {
 			return true

@@ -91,6 +91,7 @@ func (e *Engine) logEnd(l *liveJob) {
 		}
 		return
 	}
+
 	level := slog.LevelInfo
 	if a.Outcome == job.Indeterminate || a.Outcome == job.Corrupt {
 		level = slog.LevelError

@@ -44,6 +44,7 @@ func (l *liveJob) traceStage() {
 	if l.trace == nil {
 		return
 	}
+
 	if now := l.job.Stage(); now != l.stage {
 		l.stage = now
 		l.trace.Enter(now, l.traced())
@@ -65,7 +66,8 @@ func (l *liveJob) traceContext(ctx context.Context) context.Context {
 }
 
 func (l *liveJob) traced() TracedOp {
-	o, in := l.job.Op(), l.job.Intent()
+	o := l.job.Op()
+	in := l.job.Intent()
 	s := TracedOp{
 		Nonce: l.job.Nonce(), OpID: o.OpID, Attempt: o.Attempt, Class: in.Class, Target: in.Target, Node: in.Target.Node,
 		Recovery: l.recovery != nil,

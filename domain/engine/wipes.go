@@ -20,6 +20,7 @@ import (
 
 // readBeforeWipe looks for any guest or volume that stops a wipe. Wipes are rare, so it reads the streams of all guests.
 func (e *Engine) readBeforeWipe(ctx context.Context, doc signedop.Document) (r job.GuestRecordRead, _ error) {
+	// The wipe makes itself known before it looks for keeps. WhileKeeping does the reverse, so one of them sees the other.
 	e.mu.Lock()
 	e.wipes[doc.Nonce] = true
 	keeping := len(e.keeping) > 0
@@ -27,10 +28,12 @@ func (e *Engine) readBeforeWipe(ctx context.Context, doc signedop.Document) (r j
 	if keeping {
 		return r, errors.New("a guest is being kept")
 	}
+
 	all, err := bin.WithEvent(ctx, e.cfg.Store, "", eventstore.Cursor{})
 	if err != nil {
 		return r, err
 	}
+
 	for _, g := range all {
 		kept, held, err := e.stopsWipe(ctx, g, doc)
 		switch {
@@ -52,19 +55,23 @@ func (e *Engine) stopsWipe(ctx context.Context, g bin.Guest, doc signedop.Docume
 	mayBeLifted := doc.StandingOrder != "" && slices.ContainsFunc(g.Keeps, counts)
 	var owner op.Observed
 	if g.IsHeld() || mayBeLifted {
-		if owner, err = e.cfg.ReadOwner(ctx, g.Order.Target.Owner()); err != nil {
+		owner, err = e.cfg.ReadOwner(ctx, g.Order.Target.Owner())
+		if err != nil {
 			return false, false, err
 		}
 	}
+
 	keeps, err := e.keepsAgainst(ctx, doc, g, owner)
 	kept = slices.ContainsFunc(keeps, counts)
 	if kept || err != nil || !g.Holds(owner) {
 		return kept, false, err
 	}
+
 	wanted, err := e.isWanted(ctx, g, owner)
 	if err != nil {
 		return false, false, err
 	}
+
 	held, err = g.HoldsAgainst(ctx, e.cfg.Store, doc)
 	return g.KeepPending(owner, wanted), held, err
 }
@@ -75,6 +82,7 @@ func (e *Engine) checkWipes(ctx context.Context) error {
 	e.mu.Lock()
 	wipes := slices.Sorted(maps.Keys(e.wipes))
 	e.mu.Unlock()
+
 	for _, n := range wipes {
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
 		if err != nil {

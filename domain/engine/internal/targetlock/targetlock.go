@@ -71,6 +71,7 @@ func (l *Table) Lock(ctx context.Context, key string, turn Turn) (lock *Lock, wh
 		l.Unlock(lock)
 		return nil, why
 	}
+
 	if !lock.joined { // all slots may be taken by shutdowns that hang
 		select {
 		case l.slots <- struct{}{}:
@@ -78,6 +79,7 @@ func (l *Table) Lock(ctx context.Context, key string, turn Turn) (lock *Lock, wh
 		case <-ctx.Done():
 		}
 	}
+
 	// Checked again, as select picks any of several ready cases.
 	if ctx.Err() != nil {
 		l.Unlock(lock)
@@ -102,6 +104,7 @@ func (l *Table) LockBlocked(ctx context.Context, key string, turn Turn, queued f
 	l.queues[key] = append(l.queues[key], lock)
 	l.admitStop(key)
 	l.mu.Unlock()
+
 	queued()
 	select {
 	case <-lock.granted:
@@ -125,13 +128,17 @@ func (l *Table) admitStop(key string) {
 	if len(queue) < 2 || !queue[0].yields || queue[1].holds {
 		return
 	}
+
 	i := 1 + slices.IndexFunc(queue[1:], func(t *Lock) bool { return t.turn != InTurn })
 	if i == 0 || queue[i].turn != Overruling {
 		return
 	}
+
+	// The stop overtakes the ops that wait, and shares the target with its holder.
 	stop := queue[i]
 	copy(queue[2:i+1], queue[1:i])
-	queue[1], stop.joined = stop, true
+	queue[1] = stop
+	stop.joined = true
 	stop.grant()
 }
 
@@ -160,6 +167,7 @@ type Blocker struct {
 func (l *Table) Block(key string, b Blocker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	if l.blocked[key] == nil {
 		l.blocked[key] = make(map[string]Blocker)
 	}
@@ -170,6 +178,7 @@ func (l *Table) Block(key string, b Blocker) {
 func (l *Table) Unblock(key, blocker string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	delete(l.blocked[key], blocker)
 	if len(l.blocked[key]) == 0 {
 		delete(l.blocked, key)
@@ -180,10 +189,12 @@ func (l *Table) Unblock(key, blocker string) {
 func (l *Table) WhyBlocked(key string) op.Obstacle {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	all := l.blocked[key]
 	if len(all) == 0 {
 		return op.Obstacle{}
 	}
+
 	// The reason is recorded, so the choice must not depend on chance.
 	return op.Because(all[slices.Min(slices.Collect(maps.Keys(all)))].Why)
 }
@@ -221,11 +232,13 @@ func (l *Table) AtRisk() (keys []string) {
 func (l *Table) leaveQueue(lock *Lock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	queue := slices.DeleteFunc(l.queues[lock.key], func(t *Lock) bool { return t == lock })
 	if len(queue) == 0 {
 		delete(l.queues, lock.key)
 		return
 	}
+
 	l.queues[lock.key] = queue
 	queue[0].grant()
 	l.admitStop(lock.key)
