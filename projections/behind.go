@@ -38,6 +38,7 @@ func (r *Runner) newBuild(ctx context.Context) build {
 	if r.patience == 0 {
 		return build{}
 	}
+
 	end, _ := r.store.Newest(ctx) // the subscription reports the error
 	b := build{view: r.projection.Name(), end: end, giveUp: make(chan struct{})}
 	time.AfterFunc(r.patience, func() { close(b.giveUp) })
@@ -49,6 +50,7 @@ func (l Lag) Behind() error {
 	if l.CaughtUp || l.Err != nil || l.build.end == 0 {
 		return nil //nolint:nilerr // see above
 	}
+
 	at, _ := l.Applied.Position()
 	return &BehindError{View: l.build.view, Percent: int(min(99, 100*float64(at)/float64(l.build.end)))}
 }

@@ -90,7 +90,8 @@ func (r *Runner) open(ctx context.Context) (from checkpoint, err error) {
 	case err != nil:
 		return checkpoint{}, err
 	case !found:
-		from, err = r.fresh(), r.mustBeEmpty(ctx)
+		from = r.fresh()
+		err = r.mustBeEmpty(ctx)
 	case have.Format != r.projection.Format() || have.Scan != nil:
 		r.log.InfoContext(ctx, "rebuilding the view, which another version has written", "have", have.Format, "want", r.projection.Format())
 		// If this fails or a crash undoes it, the old checkpoint is still there and the
@@ -124,9 +125,11 @@ func (r *Runner) load(ctx context.Context, view ViewReader) (have checkpoint, fo
 	if !found {
 		return checkpoint{}, false, nil
 	}
+
 	if err := op.Unmarshal(data, &have); err != nil {
 		return checkpoint{}, false, r.refuse("its checkpoint can't be read (%v): clear the view to rebuild it", err)
 	}
+
 	for _, f := range []struct{ field, have, want string }{
 		{"projection", have.Projection, fresh.Projection},
 		{"ledger", have.Ledger, fresh.Ledger},
@@ -160,6 +163,7 @@ func (r *Runner) checkLast(ctx context.Context, c checkpoint) error {
 	if c.Last == nil {
 		return nil
 	}
+
 	for e, err := range r.store.ReadStream(ctx, c.Last.stream(), c.Last.Revision) {
 		switch {
 		case errors.Is(err, eventstore.ErrStreamNotFound):
@@ -254,12 +258,14 @@ func (r *Runner) wait(ctx context.Context, what string, isLimited bool, reached 
 		ended := r.progress.ended
 		changed := r.progress.changed
 		r.progress.mu.Unlock()
+
 		switch {
 		case reached(lag):
 			return lag, nil
 		case ended:
 			return lag, fmt.Errorf("view %s: wait for %s: the view is no longer updated: %w", r.projection.Name(), what, lag.Err)
 		}
+
 		var giveUp <-chan struct{}
 		if isLimited && lag.Behind() != nil {
 			giveUp = lag.build.giveUp
@@ -280,6 +286,7 @@ func (r *Runner) wait(ctx context.Context, what string, isLimited bool, reached 
 func (p *progress) change(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	f()
 	close(p.changed)
 	p.changed = make(chan struct{})
@@ -289,7 +296,11 @@ func (p *progress) begin() { p.change(func() { p.ended, p.lag.Err = false, nil }
 
 // opened reports what the view already holds.
 func (p *progress) opened(c checkpoint, b build) {
-	p.change(func() { p.lag.Applied, p.lag.CaughtUp, p.lag.build = c.cursor(), false, b })
+	p.change(func() {
+		p.lag.Applied = c.cursor()
+		p.lag.CaughtUp = false
+		p.lag.build = b
+	})
 }
 
 func (p *progress) committed(b batch, live bool) {
@@ -304,7 +315,10 @@ func (p *progress) committed(b batch, live bool) {
 }
 
 func (p *progress) failing(err error) {
-	p.change(func() { p.lag.CaughtUp, p.lag.Err = false, err })
+	p.change(func() {
+		p.lag.CaughtUp = false
+		p.lag.Err = err
+	})
 }
 
 func (p *progress) end(err error) {

@@ -23,6 +23,7 @@ func (r *Runner) ReadCurrent(ctx context.Context, f func(view ViewReader, applie
 	if r.patience == 0 {
 		return r.AwaitCurrent(ctx, f)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, r.patience)
 	defer cancel()
 	return r.readCurrent(ctx, limited, f)
@@ -36,11 +37,13 @@ func (r *Runner) AwaitCurrent(ctx context.Context, f func(view ViewReader, appli
 func (r *Runner) readCurrent(ctx context.Context, isLimited bool, f func(ViewReader, eventstore.Cursor) error) error {
 	// The rows and the cursor come from one snapshot, so a concurrent commit neither hides nor repeats an event.
 	return r.readCaughtUp(ctx, isLimited, func(stored ViewReader, applied eventstore.Cursor) error {
-		changes, missing := newChanges(stored), 0
+		changes := newChanges(stored)
+		missing := 0
 		for e, err := range r.store.ReadAll(ctx, applied, r.projection.Filter()) {
 			if err == nil {
 				err = r.projection.Apply(ctx, changes, Event{Recorded: e})
 			}
+
 			isTooSlow := missing > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) // without any event, the ledger is at fault
 			if isLimited && (missing == maxMissing || isTooSlow) {
 				return &BehindError{View: r.projection.Name(), lags: true}
@@ -48,9 +51,11 @@ func (r *Runner) readCurrent(ctx context.Context, isLimited bool, f func(ViewRea
 			if err != nil {
 				return fmt.Errorf("view %s: read the newest events: %w", r.projection.Name(), err)
 			}
+
 			applied = eventstore.After(e.Position)
 			missing++
 		}
+
 		return f(overlay{changes, stored}, applied)
 	})
 }
@@ -83,6 +88,8 @@ func (o overlay) ScanFrom(ctx context.Context, prefix, from string) iter.Seq2[En
 			}
 			return !exists || yield(Entry{Key: key, Value: value}, nil)
 		}
+
+		// Both lists are sorted, so merging them keeps the keys in order.
 		for e, err := range o.stored.ScanFrom(ctx, prefix, from) {
 			if err != nil {
 				yield(Entry{}, err)
@@ -97,6 +104,7 @@ func (o overlay) ScanFrom(ctx context.Context, prefix, from string) iter.Seq2[En
 				return
 			}
 		}
+
 		for _, key := range changed {
 			if !yieldChanged(key) {
 				return

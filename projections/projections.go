@@ -183,6 +183,7 @@ func Row[T any](ctx context.Context, view Getter, key string) (row T, _ error) {
 			return uncommitted, nil
 		}
 	}
+
 	data, found, err := view.Get(ctx, key)
 	if err != nil || !found {
 		return row, err
@@ -196,6 +197,7 @@ func EachRow[T any](ctx context.Context, view ViewReader, prefix string, visit f
 		if err != nil {
 			return err
 		}
+
 		row, err := decodeRow[T](e.Value)
 		if err != nil {
 			return err
@@ -232,6 +234,7 @@ func (c *Changes) batch() (Batch, error) {
 		if err != nil {
 			return b, err
 		}
+
 		if v != nil {
 			b.Set = append(b.Set, Entry{Key: key, Value: v})
 		} else {

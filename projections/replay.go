@@ -37,6 +37,7 @@ func (p *Replay) Add(ctx context.Context, r *Runner) error {
 	if err != nil || from.Position != nil {
 		return err
 	}
+
 	r.seat = &seat{filter: r.projection.Filter(), pages: make(chan []Event, pagesAhead), left: make(chan struct{})}
 	p.seats = append(p.seats, r.seat)
 	return nil
@@ -52,22 +53,28 @@ func (p *Replay) Run(ctx context.Context) {
 			close(s.pages)
 		}
 	}()
+
 	var page []Event
 	size := 0
 	for e, err := range p.store.ReadAll(ctx, eventstore.Cursor{}, p.filter()) {
 		if err != nil {
 			break // the runners meet the error again, and report it
 		}
+
 		page = append(page, decodeAhead(e))
 		size += len(e.Data) + len(e.Metadata)
 		if len(page) < pageEvents && size < pageBytes {
 			continue
 		}
-		if !p.send(ctx, page) {
+
+		needed := p.send(ctx, page)
+		if !needed {
 			return
 		}
-		page, size = make([]Event, 0, pageEvents), 0
+		page = make([]Event, 0, pageEvents)
+		size = 0
 	}
+
 	if len(page) > 0 {
 		p.send(ctx, page)
 	}
@@ -82,6 +89,7 @@ func (p *Replay) filter() eventstore.Filter {
 		}
 		prefixes = append(prefixes, s.filter.StreamPrefixes...)
 	}
+
 	slices.Sort(prefixes)
 	return eventstore.Filter{StreamPrefixes: slices.Compact(prefixes)}
 }
@@ -136,6 +144,7 @@ func (s *seat) deliveries(ctx context.Context) iter.Seq[delivery] {
 				} else if i < len(page)-1 {
 					continue // one checkpoint at the end of the page is enough
 				}
+
 				if !yield(d) {
 					return
 				}
@@ -149,6 +158,7 @@ func (s *seat) nextPage(ctx context.Context) []Event {
 	if s == nil {
 		return nil
 	}
+
 	select {
 	case page := <-s.pages:
 		return page

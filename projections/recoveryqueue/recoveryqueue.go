@@ -103,6 +103,7 @@ func (q *Queue) list(ctx context.Context, prefix string) ([]Item, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list the recovery queue: %w", err)
 	}
+
 	slices.SortFunc(items, func(a, b Item) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Stream, b.Stream))
 	})
@@ -115,6 +116,7 @@ func (r row) item(stream eventstore.StreamID) Item {
 	if since.IsZero() {
 		since = r.Noticed
 	}
+
 	return Item{
 		Stream: stream, Nonce: nonce, State: r.State, OpID: r.OpID, Attempt: r.Attempt, Since: since,
 		Class: r.Class, Target: r.Target, Why: r.why(), Node: r.Node, UPID: r.UPID,
@@ -156,12 +158,15 @@ func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projecti
 	if err != nil || r.Corrupt != "" {
 		return err
 	}
+
 	var event op.Event
-	if r.Track, event = r.Follow(e); event == nil {
+	r.Track, event = r.Follow(e)
+	if event == nil {
 		r.Noticed = e.RecordedAt // it is corrupt
 	} else {
 		r.learn(event)
 	}
+
 	newKey := ""
 	switch {
 	case r.Corrupt != "" || r.State.InFlight() || r.fenceStands():
@@ -171,12 +176,14 @@ func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projecti
 	case r.State == op.StateFailedClean:
 		newKey = clean + key
 	}
+
 	if oldKey != "" && oldKey != newKey {
 		view.Delete(oldKey)
 	}
 	if newKey == "" {
 		return nil // it has ended for good
 	}
+
 	data, err := op.Marshal(r)
 	if err != nil {
 		return err
