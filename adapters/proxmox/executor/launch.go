@@ -58,19 +58,26 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 	if err != nil {
 		return "", host.Definite(fmt.Errorf("launch: refused before anything was sent: %w", err))
 	}
+
 	log := h.log.With("op_id", announced.OpID, "attempt", announced.Attempt, "node", t.Node, "target", t.Target.String(),
 		"mode", h.Service.Mode())
-	if !h.claimLaunch(announced.OpID) {
+	isFirst := h.claimLaunch(announced.OpID)
+	if !isFirst {
 		log.Error("a second launch of one attempt was refused")
 		return "", fmt.Errorf("launch: the request of op id %s may already have been sent, and its outcome is unknown",
 			announced.OpID)
 	}
-	d, as := x.driver.On(t.Target), h.Token
+
+	d := x.driver.On(t.Target)
+	as := h.Token
+
+	// Marking a guest for the recycle bin may reuse earlier reads. A destroy from there needs new ones.
 	if t.Class == op.GuestSetAside {
 		t.recheck = cmp.Or(look, new(host.Look))
 	} else if inBin(t) {
 		t.recheck = new(host.Look)
 	}
+
 	var p *tokenIssuer
 	switch {
 	case t.ByRoot:
@@ -83,6 +90,7 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 		log.Warn("launch was not prepared, the request was not sent", "definite", host.IsDefinite(err), "err", err)
 		return "", fmt.Errorf("prepare the launch: %w", err)
 	}
+
 	return x.openAndSend(ctx, a, t, as, p, log)
 }
 
@@ -95,16 +103,20 @@ func (x *executor) openAndSend(
 	to := delegation{delegate: delegateOf(a), check: a.BeforeSend}
 	to.prepare = func(ctx context.Context) error {
 		if inBin(t) {
-			if unready = x.host.openBin(ctx, t, p); unready != nil {
+			unready = x.host.openBin(ctx, t, p)
+			if unready != nil {
 				return unready
 			}
 			isOpen = true
 		}
-		if unready = x.host.stayedOff(ctx, a, t); unready != nil && p != nil {
+
+		unready = x.host.stayedOff(ctx, a, t)
+		if unready != nil && p != nil {
 			p.discard(ctx)
 		}
 		return unready
 	}
+
 	// A guest in the recycle bin stays protected while a delegate is working. Only Send can destroy it, and Send prepares for itself.
 	if to.delegate == nil || !inBin(t) {
 		err = to.prepare(ctx)
@@ -112,9 +124,12 @@ func (x *executor) openAndSend(
 	if err == nil {
 		upid, err = x.send(ctx, to, t, as, p, log)
 	}
+
+	// After an ambiguous error the destroy may be running, so nothing is undone.
 	if !host.IsDefinite(err) {
 		return upid, err
 	}
+
 	if isOpen { // otherwise people may have removed the protection to keep the guest
 		x.host.closeBin(ctx, t, log)
 	}
@@ -128,6 +143,7 @@ func (h *Launcher) stayedOff(ctx context.Context, a host.Attempt, t Attempt) err
 	if a.OffSince.IsZero() {
 		return nil
 	}
+
 	task, _, err := h.StartedOn(ctx, t.Node, t.Guest.VMID, a.OffSince)
 	switch {
 	case err != nil:
@@ -145,16 +161,19 @@ func (x *executor) send(
 	h := x.host
 	d := x.driver.On(t.Target)
 	announced := t.Announced
+
 	m := d.Mutation(t)
 	if d.Complete != nil {
 		var err error
-		if m.Request, err = d.Complete(host.WithLook(ctx, t.recheck), h.Cluster, t); err != nil {
+		m.Request, err = d.Complete(host.WithLook(ctx, t.recheck), h.Cluster, t)
+		if err != nil {
 			if p != nil {
 				p.discard(ctx)
 			}
 			return "", host.Definite(fmt.Errorf("complete the request: %w", err))
 		}
 	}
+
 	// From here until the answer is read, the host may have started the task without anyone here knowing.
 	body, err := x.deliver(ctx, to, t, m, as)
 	if t.TaskType == "" && inventory.MayHaveWritten(err) {
@@ -168,6 +187,7 @@ func (x *executor) send(
 				announced.Credential, err)
 		}
 	}
+
 	if err != nil {
 		proof, err := Verdict(d, t, fmt.Errorf("launch as %s: %w", announced.Credential, err))
 		if p != nil && host.IsDefinite(err) {
@@ -179,13 +199,16 @@ func (x *executor) send(
 		if host.IsDefinite(err) {
 			err = noteLeftLocked(ctx, h.Cluster, t, err)
 		}
+
 		log.Warn("launch failed", "definite", host.IsDefinite(err), "proof", proof, "err", err)
 		return "", err
 	}
+
 	if t.TaskType == "" {
 		log.Info("the host has carried out the request")
 		return "", nil
 	}
+
 	upid, err := readUPID(body, d.NothingToDo, t)
 	if errors.Is(err, errNothingStarted) {
 		log.Warn("the host found nothing to do")
@@ -198,6 +221,7 @@ func (x *executor) send(
 		log.Error("the answer to a launch makes no sense", "err", err)
 		return "", fmt.Errorf("launch: the host answered 200, but %w; it may have started the task", err)
 	}
+
 	log.Info("the host has started the task", "upid", upid)
 	h.overruleOwnShutdowns(ctx, t, log)
 	return upid, nil
@@ -218,18 +242,22 @@ func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, re
 	if api.AsStatus(refusal) == nil {
 		return refusal
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
+
 	if announced.Class.On(announced.Target).Synchronous(announced.Target.Kind()) {
 		if f, err := x.Probe(ctx, announced, "", nil); err != nil || f.Evidence.Effect == op.EffectDone {
 			return fmt.Errorf("%v; yet the guest may have been changed: then the request was delivered more than once", refusal)
 		}
 		return refusal
 	}
+
 	s, err := x.findTasks(ctx, announced)
 	if err == nil && api.AsStatus(refusal).Text() == noWorker {
 		s.UPIDs = withoutNeverStarted(ctx, x.host.Cluster, s.UPIDs)
 	}
+
 	switch {
 	case err != nil || len(s.UPIDs) == 0:
 		return refusal
@@ -246,9 +274,11 @@ func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, re
 func (h *Launcher) claimLaunch(opID string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.launched[opID] {
 		return false
 	}
+
 	h.launched[opID] = true
 	return true
 }
@@ -262,6 +292,7 @@ func readUPID(body []byte, idle string, a Attempt) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var text string
 	if err := r.Decode(&text); err != nil {
 		return "", err
@@ -269,10 +300,12 @@ func readUPID(body []byte, idle string, a Attempt) (string, error) {
 	if idle != "" && text == idle {
 		return "", errNothingStarted
 	}
+
 	u, err := api.ParseUPID(text)
 	if err != nil {
 		return "", err
 	}
+
 	want := api.UPID{
 		Node: a.Node, PID: u.PID, PStart: u.PStart, Start: u.Start, Type: a.TaskType, ID: a.TaskID,
 		User: a.Announced.Credential,
