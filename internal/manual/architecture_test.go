@@ -9,14 +9,21 @@ import (
 
 var rowForm = regexp.MustCompile("(?m)^\\| .* \\| `([\\w./]+)` \\| (.*) \\|$")
 
-func TestWhereToLook(t *testing.T) {
+func TestWhereToLook(t *testing.T) { checkFunctionsExist(t, "Where to look") }
+
+func TestOnePlainDestroy(t *testing.T) { checkFunctionsExist(t, "One plain destroy") }
+
+// checkFunctionsExist checks the files and functions in the table under a heading of architecture.md.
+func checkFunctionsExist(t *testing.T, heading string) {
+	t.Helper()
 	t.Chdir(docs)
-	_, table, _ := strings.Cut(readText(t, "architecture.md"), "### Where to look\n")
+	_, table, _ := strings.Cut(readText(t, "architecture.md"), "### "+heading+"\n")
 	table, _, _ = strings.Cut(table, "\n#")
 	rows := rowForm.FindAllStringSubmatch(table, -1)
 	if len(rows) == 0 {
-		t.Fatal("architecture.md has no table under Where to look")
+		t.Fatalf("architecture.md has no table under %s", heading)
 	}
+
 	for _, row := range rows {
 		code := readText(t, filepath.Join("..", row[1]))
 		for name := range strings.SplitSeq(row[2], ", ") {
