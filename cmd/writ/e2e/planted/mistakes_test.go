@@ -103,7 +103,7 @@ var mistakes = []mistake{
 	{
 		is:   "guest is protected before that is on record",
 		cost: "after a crash in between the guest stays protected forever",
-		in:   "executor.protect", change: alwaysFalse("willLift"),
+		in:   "executor.protect", change: alwaysFalse("recordsWrite"),
 		test: "TestASuccessorKnowsWhoProtectedTheGuest",
 	},
 	{
