@@ -101,6 +101,16 @@ func (c approversCase) failEachRead(w *servicetest.World, archive string) {
 	}
 }
 
+func TestFailedComparisonOfDisksIsNoObstacle(t *testing.T) {
+	withBackedUpGuest(t, pvesim.LXC, nil, func(w *servicetest.World, archive string) {
+		const sameName = "other:vm-200-disk-0" // a plugin's storage may be another name for local-lvm
+		w.Sim.AddStorage(pvesim.Storage{ID: "other", Type: "drbd", Content: []string{"images"}})
+		addGuestWith(w, pvesim.QEMU, 202, map[string]string{"scsi1": sameName})
+
+		approversCase{}.failEachRead(w, archive)
+	})
+}
+
 func TestPeopleDecideWhileObstaclesAreUnknown(t *testing.T) {
 	withBackedUpGuest(t, pvesim.LXC, nil, func(w *servicetest.World, archive string) {
 		t := w.T
