@@ -180,7 +180,8 @@ func (x *planner) loseVolumes(ctx context.Context, owned map[string]string, size
 		if x.in.About().Takes == class.TakesGuestByRestore && x.seen.Type == op.QEMU {
 			item.Note += "; stays, unattached, if the backup has no such drive"
 		}
-		if n, ok := sizes[volid]; x.seen.IsMissing(volid) {
+		n, ok := sizes[volid]
+		if x.seen.IsMissing(volid) {
 			item.Note += "; missing"
 		} else if ok {
 			item.Size = &n

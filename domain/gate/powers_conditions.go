@@ -65,12 +65,14 @@ func (p power) simplified() power {
 	whole := p.region()
 	for i := len(p.except) - 1; i >= 0; i-- {
 		shorter := p
-		if shorter.except = slices.Delete(slices.Clone(p.except), i, i+1); whole.Contains(shorter.region()) {
+		shorter.except = slices.Delete(slices.Clone(p.except), i, i+1)
+		if whole.Contains(shorter.region()) {
 			p = shorter
 		}
 	}
 	shorter := p
-	if shorter.on = p.on[:1]; len(p.on) > 1 && whole.Contains(shorter.region()) {
+	shorter.on = p.on[:1]
+	if len(p.on) > 1 && whole.Contains(shorter.region()) {
 		return shorter
 	}
 	return p

@@ -184,7 +184,8 @@ func (s Situation) Overrulings() map[op.Nonce]Overruling {
 		if o.Wholly {
 			o.Text = "covers no removal: "
 		}
-		if o.Text += strings.Join(others, "; "); len(others) > 0 {
+		o.Text += strings.Join(others, "; ")
+		if len(others) > 0 {
 			all[nonce] = o
 		}
 	}

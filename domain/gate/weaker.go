@@ -79,7 +79,8 @@ func (d PolicyDocument) Undercuts() (all []string) {
 			for i, rule := range s.Allow {
 				var classes []op.Class
 				for _, p := range powers {
-					if p.signers = asWeak; p.role == strict && p.rule == i && weaker.include(p) {
+					p.signers = asWeak
+					if p.role == strict && p.rule == i && weaker.include(p) {
 						classes = append(classes, p.class)
 					}
 				}

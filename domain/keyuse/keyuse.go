@@ -99,7 +99,8 @@ func In(e eventstore.Recorded) (use Use) {
 	case request.TypeApproved, standing.TypeUsed:
 		use.Approves = said.Nonce
 	case op.TypeStarted:
-		if use.Starts = said.Nonce; said.Attempt > 1 {
+		use.Starts = said.Nonce
+		if said.Attempt > 1 {
 			return use
 		}
 	}

@@ -114,12 +114,14 @@ func (d *delivery) readBin(ctx context.Context) (all []Notice) {
 		return nil
 	}
 	guests, _, err := d.cfg.Bin(ctx, request.Caller{Name: "notify", ReadsAll: true})
-	if d.binReadAt, d.binPause = now, time.Minute; err != nil {
+	d.binReadAt, d.binPause = now, time.Minute
+	if err != nil {
 		d.binPause = 0
 	}
 	for _, r := range guests {
 		for _, n := range OfRecycled(r, now) {
-			if all = append(all, n); n.burst.quietAt.After(now) && r.Wait.Day.Sub(r.Since) < burstWait {
+			all = append(all, n)
+			if n.burst.quietAt.After(now) && r.Wait.Day.Sub(r.Since) < burstWait {
 				d.binPause = min(d.binPause, n.burst.quietAt.Sub(now))
 			}
 		}

@@ -84,7 +84,8 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	}
 	if in.AwaitsShutdown {
 		why := d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)})
-		if in.Remark = why.String(); why.On(op.FieldBackupWait) {
+		in.Remark = why.String()
+		if why.On(op.FieldBackupWait) {
 			in.Remark = why.Text
 		}
 	}

@@ -105,7 +105,8 @@ func (a *auditor) binEvent(e *eventstore.Recorded) {
 		a.main.find(BadEvent, e, "", "an event that can follow", err.Error())
 	}
 	g.stay, g.damaged = stay, err != nil
-	if s := stay.SetAside; err == nil && e.Type == op.TypeSetAside {
+	if err == nil && e.Type == op.TypeSetAside {
+		s := stay.SetAside
 		a.main.checkLed(e, s.Agent, s.Instance, s.Epoch)
 		// The guest's wait begins at this time.
 		if !a.part && !slices.ContainsFunc(g.marks, func(m marking) bool {

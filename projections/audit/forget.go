@@ -79,7 +79,8 @@ func (a *auditor) forgetUse(s success) {
 		return
 	}
 	u, use, sound := o.ops[s.use-1], &o.uses[s.use-1], true
-	if a.checkUse(o, u, func(*usedOp, string, string) { sound = false }); !sound {
+	a.checkUse(o, u, func(*usedOp, string, string) { sound = false })
+	if !sound {
 		return
 	}
 	use.Nonce, use.Made, u.own, u.snapshot = "", nil, nil, nil

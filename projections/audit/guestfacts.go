@@ -172,7 +172,8 @@ func (f *GuestFact) readWait(ev bin.Event) bool {
 	case *bin.Kept:
 		f.By, f.Text = bin.CallerOrNone(e.By), e.Reason
 	case *bin.KeepCarried:
-		if f.Order = ""; e.Keep != nil {
+		f.Order = ""
+		if e.Keep != nil {
 			f.Identity = &op.Identity{Name: e.Identity.Name, SMBIOSUUID: e.Identity.SMBIOSUUID}
 		} else {
 			f.Name, f.Text = e.Identity.Name, e.Text()+". The record doesn't show who kept it"

@@ -182,7 +182,8 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 	span := o.span(f)
 	when := cmp.Or(span, " at "+toSecond(f.At))
 	s, class, notes := o.guest, o.first.Intent.Class, settledBy(f)
-	if o.inFlight = nil; f.Type == op.TypeSucceeded && f.Text != "" {
+	o.inFlight = nil
+	if f.Type == op.TypeSucceeded && f.Text != "" {
 		notes += ". The host didn't remove " + f.Text
 	}
 	switch {

@@ -78,7 +78,8 @@ func ReadAhead(ctx context.Context, src Reader, progress func(Progress)) iter.Se
 	return func(yield func(*eventstore.Recorded, error) bool) {
 		var events uint64
 		for e := range prepareInParallel(elementsOf(ctx, src), 1, func(*chunk) {}) {
-			if events++; events%ProgressEvery == 0 {
+			events++
+			if events%ProgressEvery == 0 {
 				progress(Progress{Events: events, Done: e.done, Total: e.total})
 			}
 			if !yield(&e.event, e.err) {

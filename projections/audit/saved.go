@@ -93,7 +93,8 @@ func (l *plainLines) next() ([]byte, error) {
 	if !continues && len(bytes.TrimSpace(part)) == 0 {
 		return nil, err
 	}
-	if part = bytes.TrimRight(part, "\r\n"); err == nil {
+	part = bytes.TrimRight(part, "\r\n")
+	if err == nil {
 		part = append(part, '\n')
 	}
 	return part, err

@@ -57,7 +57,8 @@ func addWait(in *request.Streams, events []eventstore.Recorded) {
 		if err != nil {
 			return
 		}
-		if in.Guest = g; g.Request == n || slices.Contains(g.Replaced, n) {
+		in.Guest = g
+		if g.Request == n || slices.Contains(g.Replaced, n) {
 			in.Wait = g
 		}
 	}

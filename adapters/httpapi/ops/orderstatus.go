@@ -74,7 +74,8 @@ func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
 	}
 	for i, s := range a.statusesOf(ctx, nonces...) {
 		items[i] = itemOf(&rows[i])
-		if items[i].Status = s; s != nil {
+		items[i].Status = s
+		if s != nil {
 			items[i].Name = s.Name
 		}
 	}

@@ -46,7 +46,8 @@ func (r *OpRequest) IsOpen() bool { return request.State(r.State) == request.Sta
 // NeverRuns reports whether the request is stranded, or has ended without an op of its own. The status alone can't say that:
 // if another writ has used the request's nonce, it describes that writ.
 func (r *OpRequest) NeverRuns() bool {
-	if s := r.OrderStatus(); r.IsOpen() {
+	if r.IsOpen() {
+		s := r.OrderStatus()
 		return s.IsOver() && !s.HasBegun()
 	}
 	return request.State(r.State) != request.StateSubmitted

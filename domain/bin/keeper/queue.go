@@ -136,7 +136,8 @@ func (k *Keeper) updateQueue(ctx context.Context, g bin.Guest) {
 	}
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.day, entry.orderedAt = g.Day, g.OrderedAt
-		if delete(k.claims, g.Stream); lanes != nil {
+		delete(k.claims, g.Stream)
+		if lanes != nil {
 			k.claims[g.Stream] = claim{lanes: lanes, since: g.At}
 		}
 	})

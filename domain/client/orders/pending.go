@@ -182,7 +182,8 @@ func (d *Desk) resume(pending pendingCall) {
 
 // withRecord completes a call from the ledger. The delay may be nil.
 func (pending pendingCall) withRecord(o *client.Order, delay *client.Delayed) pendingCall {
-	if pending.order = o; delay == nil {
+	pending.order = o
+	if delay == nil {
 		return pending
 	}
 	pending.since, pending.disks = delay.Since, delay.Disks

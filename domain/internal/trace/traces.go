@@ -144,7 +144,8 @@ func (t *Traces) findEarlier(ctx context.Context) error {
 	guests := 0
 	for _, ref := range refs {
 		if bin.IsStream(ref.Stream) {
-			if guests++; guests > MaxKeeps+1 { // one may be no keep
+			guests++
+			if guests > MaxKeeps+1 { // one may be no keep
 				continue
 			}
 		}

@@ -51,7 +51,8 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	if !w.guest.State.Active() {
 		w.orders = nil
 	}
-	if p.waits[stream] = w; w.guest.State == bin.StateGone {
+	p.waits[stream] = w
+	if w.guest.State == bin.StateGone {
 		delete(p.waits, stream)
 	}
 }

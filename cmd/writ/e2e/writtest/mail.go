@@ -33,7 +33,8 @@ func receiveMail(c *textproto.Conn, got chan<- string) {
 	envelope := ""
 	for reply := "220 ready"; c.PrintfLine("%s", reply) == nil; {
 		line, err := c.ReadLine()
-		if reply, envelope = "250 ok", envelope+line+"\n"; err != nil {
+		reply, envelope = "250 ok", envelope+line+"\n"
+		if err != nil {
 			return
 		}
 		switch verb, _, _ := strings.Cut(line, " "); verb {

@@ -144,7 +144,8 @@ func joinLines(text string) []string {
 		} else {
 			lines = append(lines, line)
 		}
-		if before = line; listItem.MatchString(lines[len(lines)-1]) {
+		before = line
+		if listItem.MatchString(lines[len(lines)-1]) {
 			before = lines[len(lines)-1] // an item may have more than two lines
 		}
 	}

@@ -51,7 +51,8 @@ func (s *Store) Subscribe(ctx context.Context, after eventstore.Cursor, filter e
 			if !yield(n, err) || err != nil {
 				return
 			}
-			if after = n.At; n.Kind == eventstore.CaughtUp {
+			after = n.At
+			if n.Kind == eventstore.CaughtUp {
 				break
 			}
 		}
@@ -81,7 +82,8 @@ func (s *Store) follow(ctx context.Context, at eventstore.Position, filter event
 			if filter.Passes(e.Stream) {
 				n.Kind, n.Event = eventstore.NewEvent, e
 			}
-			if at = e.Position; !send(n) {
+			at = e.Position
+			if !send(n) {
 				return nil
 			}
 		}
@@ -139,7 +141,8 @@ func (s *Store) join(ctx context.Context) (*tail, error) {
 func (s *Store) leave(t *tail) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.subscribers--; t.subscribers == 0 {
+	t.subscribers--
+	if t.subscribers == 0 {
 		t.stop()
 		if s.tail == t {
 			s.tail = nil
@@ -151,7 +154,8 @@ func (s *Store) leave(t *tail) {
 func (s *Store) fill(ctx context.Context, t *tail, after eventstore.Position) {
 	for n, err := range s.Store.Subscribe(ctx, cursorAfter(after), eventstore.Filter{}) {
 		s.mu.Lock()
-		if t.err = err; n.Kind == eventstore.NewEvent {
+		t.err = err
+		if n.Kind == eventstore.NewEvent {
 			t.add(n.Event)
 		}
 		if t.subscribers <= freeSubscribers {

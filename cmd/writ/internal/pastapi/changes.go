@@ -23,7 +23,8 @@ func (l *Ledger) AddChanges(ctx context.Context, write func(context.Context, io.
 		out  = bufio.NewWriter(nil)
 	)
 	err = audit.ReadChanges(ctx, write, func(e change.Entry, line []byte) (err error) {
-		if found = true; !until.IsZero() && e.At.After(until) {
+		found = true
+		if !until.IsZero() && e.At.After(until) {
 			return nil
 		}
 		if next := e.At.UTC().Format(time.DateOnly); next > day {

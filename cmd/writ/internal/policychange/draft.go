@@ -28,7 +28,8 @@ func (c *Change) AgreeToDraft(ctx context.Context, con *console.Console, asks bo
 	}
 	if asks && con.CanAsk() {
 		agreed, err := con.Confirm(ctx, "Put the file's other edits in force too?")
-		if c.isDraft = !agreed; agreed || err != nil {
+		c.isDraft = !agreed
+		if agreed || err != nil {
 			return err
 		}
 	}

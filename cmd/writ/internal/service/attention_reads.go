@@ -135,7 +135,8 @@ func (l look) unfinishedOrders(ctx context.Context, open []request.Request) (all
 	}
 	for _, n := range others {
 		status, unread := s.Desk.Status(ctx, request.Caller{Name: "status", ReadsAll: true}, n)
-		if err = cmp.Or(err, unread); unread == nil && !listed[n] {
+		err = cmp.Or(err, unread)
+		if unread == nil && !listed[n] {
 			all, listed[n] = append(all, attention.Order{Status: status}), true
 		}
 	}

@@ -76,7 +76,8 @@ func (s *Service) toolCredentials(ctx context.Context) (tools map[string][]confi
 	}
 	orders, _, _, _ := s.StandingDesk.ListRecent(ctx)
 	for i := range orders {
-		if name := orders[i].Order.Client; attention.AllowsRemovals(&orders[i]) {
+		if attention.AllowsRemovals(&orders[i]) {
+			name := orders[i].Order.Client
 			removes[name] = true
 			if strings.Contains(name, "@") && name != "root@pam" { // root always exists, and has all privileges
 				tools[name] = []config.GatewayClient{{Credential: name}}

@@ -62,7 +62,8 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		if err != nil && cmp.Or(s.views.of(requests.View{}).Lag().Behind(), s.views.of(guests.View{}).Lag().Behind()) != nil {
 			return // views.attention lists the build
 		}
-		if s.reportTo(attention.Reconciling)(err); err != nil && ctx.Err() == nil {
+		s.reportTo(attention.Reconciling)(err)
+		if err != nil && ctx.Err() == nil {
 			s.opts.Log.Warn("can't update a request, retrying", "err", err)
 		}
 	})

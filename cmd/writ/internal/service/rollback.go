@@ -64,7 +64,8 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 		return nil
 	}
 	// The view only saves a search of the ledger, so its errors don't matter. The stored view also works during an outage.
-	if _ = s.views.of(&attempts.Announced{}).Read(ctx, dropKnown); len(at) > 0 {
+	_ = s.views.of(&attempts.Announced{}).Read(ctx, dropKnown)
+	if len(at) > 0 {
 		_ = s.views.of(&attempts.Announced{}).ReadCurrent(ctx, dropKnown)
 	}
 	if len(at) == 0 {

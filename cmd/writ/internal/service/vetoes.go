@@ -41,7 +41,8 @@ func (v *vetoes) start(ctx context.Context, w *workers) (err error) {
 	v.traces.MaintainAccepted(s.opts.Config.Host.Proxmox.User)
 	w.run(func(ctx context.Context) {
 		for pause := time.Duration(0); (clock.System{}).Wait(ctx, pause) == nil; {
-			if pause = min(2*pause+vetoesEvery, vetoesRetry); v.sync(ctx) == nil {
+			pause = min(2*pause+vetoesEvery, vetoesRetry)
+			if v.sync(ctx) == nil {
 				pause = vetoesEvery
 			}
 		}

@@ -40,7 +40,8 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 				return err
 			}
 			query := url.Values{}
-			if apiclient.FilterByGuest(query, guest); query.Has("guest") {
+			apiclient.FilterByGuest(query, guest)
+			if query.Has("guest") {
 				find := vmidOnHost
 				if f.Replay != nil {
 					find = vmidOnRecord

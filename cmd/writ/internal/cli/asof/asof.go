@@ -83,7 +83,8 @@ func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apicli
 		defer func() {
 			r.release()
 			c.Out = out
-			if _, unwritten := held.WriteTo(out); err == nil {
+			_, unwritten := held.WriteTo(out)
+			if err == nil {
 				err = unwritten
 			}
 		}()

@@ -94,7 +94,8 @@ func (r *restoration) askHost(ctx context.Context) (url string, shown *api.Certi
 
 // confirmNode lets people compare a certificate, unless the backup covers it.
 func (r *restoration) confirmNode(ctx context.Context, url string, shown *api.Certificate) error {
-	if p := r.conf.Host.Proxmox; r.f.fingerprint == "" {
+	if r.f.fingerprint == "" {
+		p := r.conf.Host.Proxmox
 		if hostchoice.IsTrustedAt(r.conf, url, shown) {
 			return nil
 		}

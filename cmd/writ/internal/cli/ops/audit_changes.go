@@ -104,7 +104,8 @@ func changesOfExport(export string) (changes, error) {
 		write := func(_ context.Context, w io.Writer) error { return copyFile(w, path) }
 		if file, err := os.Open(path); err == nil { //nolint:gosec // the auditor names the file
 			_, err = audit.AsWritten(file)
-			if file.Close(); err != nil {
+			_ = file.Close() // it was only read
+			if err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
 		}

@@ -147,7 +147,8 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 	case len(s.Guests) == 0:
 		return s, s.withHints(unknown)
 	case len(s.Candidates) == 1 && f.canReadTwice():
-		if only := s.Candidates[0]; s.Order == nil {
+		if s.Order == nil {
+			only := s.Candidates[0]
 			s.Order, err = search(a, cmd, f, audit.Why, cmp.Or(string(only.Nonce), only.NonceShort))
 		}
 		s.Candidates = nil

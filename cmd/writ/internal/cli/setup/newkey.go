@@ -41,7 +41,8 @@ func (g *guide) planKey(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if g.passphrase = &typed; len(typed) == 0 {
+		g.passphrase = &typed
+		if len(typed) == 0 {
 			g.Say("Without a passphrase, every program that can read the key can approve.")
 			g.explain("To add a passphrase later: ssh-keygen -p -f %s", files.ShellQuote(path))
 		}

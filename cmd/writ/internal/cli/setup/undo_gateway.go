@@ -100,7 +100,8 @@ func (a *app) recentCallers(ctx context.Context, c *config.Config) (map[string]s
 				callers[id] = id
 			}
 		}
-		if q.After = page.Next; err != nil || page.Next == 0 {
+		q.After = page.Next
+		if err != nil || page.Next == 0 {
 			return callers, err
 		}
 	}

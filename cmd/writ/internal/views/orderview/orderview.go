@@ -169,7 +169,8 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 		if err != nil {
 			return row, err
 		}
-		if row.Peers = append(row.Peers, other.Nonce); !slices.Contains(peer.Peers, n) { // so that its events lead here
+		row.Peers = append(row.Peers, other.Nonce)
+		if !slices.Contains(peer.Peers, n) { // so that its events lead here
 			peer.Peers = append(slices.Clip(peer.Peers), n)
 			u.view.SetValue(orders+string(other.Nonce), peer)
 		}

@@ -22,7 +22,8 @@ func Reader(runner *projections.Runner) func(context.Context, audit.GuestQuery) 
 		err = runner.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 			record = audit.NewGuestRecord(q.Guest)
 			r := reader{view: view, into: record, label: nameLabel(strings.TrimSpace(q.Guest))}
-			if r.read(ctx, q); r.err != nil {
+			r.read(ctx, q)
+			if r.err != nil {
 				return fmt.Errorf("read the view stories: %w", r.err)
 			}
 			return nil
@@ -104,7 +105,8 @@ func (r *reader) addChapters(ctx context.Context, vmid int, chapters []chapter) 
 		r.into.Add(f)
 	}
 	h, err := projections.Row[head](ctx, r.view, headKey(vmid))
-	if r.err = cmp.Or(r.err, err); h.Chapter.Number >= next {
+	r.err = cmp.Or(r.err, err)
+	if h.Chapter.Number >= next {
 		r.into.Omit(vmid, time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC))
 	}
 	r.into.Omitted = max(0, r.into.Omitted-matching)

@@ -111,7 +111,8 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if err != nil {
 		return err
 	}
-	if h.Chapter.VMID = f.VMID; h.endsBefore(&f) {
+	h.Chapter.VMID = f.VMID
+	if h.endsBefore(&f) {
 		h = head{Chapter: chapter{f.VMID, h.Chapter.Number + 1, h.GoneAt}}
 	}
 	if o.Chapter.VMID == 0 {
