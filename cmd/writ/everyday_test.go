@@ -137,8 +137,10 @@ roles:
 	for _, line := range []string{
 		"plan web-1", "sign web-1 --unsigned --yes --requested-by ben --reason x --out " + filepath.Join(dir, "x.writ"),
 	} {
-		screen := e.do(line, 0, `in the recycle bin: keep it \(writ keep --qemu 100\), or .*\(writ bin destroy --qemu 100\)`)
-		if strings.Contains(screen.String(), "remove the protection") {
+		screen := e.do(line, 0, `lists the guest, keep it \(writ keep --qemu 100\), or .*\(writ bin destroy --qemu 100\)`)
+		// These commands only see the host, where a restored guest can have the same marks.
+		const forRestored = "if a restore or rollback brought them back, remove the protection"
+		if strings.Contains(strings.ReplaceAll(screen.String(), forRestored, ""), "remove the protection") {
 			t.Errorf("writ %s tells people to remove the protection:\n%s", line, screen)
 		}
 	}
