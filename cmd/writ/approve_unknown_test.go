@@ -103,9 +103,16 @@ func (c approversCase) failEachRead(w *servicetest.World, archive string) {
 
 func TestFailedComparisonOfDisksIsNoObstacle(t *testing.T) {
 	withBackedUpGuest(t, pvesim.LXC, nil, func(w *servicetest.World, archive string) {
-		const sameName = "other:vm-200-disk-0" // a plugin's storage may be another name for local-lvm
-		w.Sim.AddStorage(pvesim.Storage{ID: "other", Type: "drbd", Content: []string{"images"}})
-		addGuestWith(w, pvesim.QEMU, 202, map[string]string{"scsi1": sameName})
+		// Two folders of the same size may be one, so only their lists tell the disks apart.
+		for _, id := range []string{"one", "other"} {
+			w.Sim.AddStorage(pvesim.Storage{ID: id, Type: "dir", Content: []string{"images", "rootdir"}})
+		}
+
+		const disk = "200/vm-200-disk-1.raw"
+		volume := pvesim.Volume{VolID: "one:" + disk, Node: "pve1", VMID: 200, Size: 1 << 30, Content: "rootdir", Format: "raw"}
+		must(w.T, w.Sim.AddVolume(volume))
+		w.Sim.EditGuest(200, map[string]string{"mp0": "one:" + disk + ",mp=/data,size=1G"})
+		addGuestWith(w, pvesim.QEMU, 202, map[string]string{"scsi1": "other:" + disk})
 
 		approversCase{}.failEachRead(w, archive)
 	})
