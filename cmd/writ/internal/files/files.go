@@ -215,6 +215,9 @@ func Error(verb, path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) && Stat(named) != nil {
 		return fmt.Errorf("%s %s: %w, but there is %s: an editor has added .txt to its name", verb, path, err, named)
 	}
+	if folder := filepath.Dir(path); verb == "write" && Missing(folder) {
+		return fmt.Errorf("write %s: %w: create the folder %s, or choose another one", path, err, folder)
+	}
 	return fmt.Errorf("%s %s: %w", verb, path, err)
 }
 

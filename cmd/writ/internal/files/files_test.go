@@ -1,9 +1,12 @@
 package files
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -32,6 +35,17 @@ func TestReplaceRejectsDevices(t *testing.T) {
 		}
 		if got, err := os.ReadFile(file); err != nil || string(got) != text {
 			t.Errorf("got %q, %v, want %q", got, err, text)
+		}
+	}
+}
+
+func TestWriteNamesMissingFolder(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), "missing")
+	path := filepath.Join(folder, "file")
+
+	for name, err := range map[string]error{"WriteNew": WriteNew(path, nil, 0o600), "Replace": Replace(path, nil)} {
+		if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "create the folder "+folder+",") {
+			t.Errorf("%s: got %v, want the advice to create %s", name, err, folder)
 		}
 	}
 }
