@@ -17,7 +17,7 @@ var guestDestroy = Description{
 	},
 	Params: []Param{
 		{Name: "purge", Loss: "its places in backup jobs, replication and HA (purge)"},
-		{Name: "force", On: []Kind{Container}, Loss: "whatever it is doing: a running container is stopped first (force)"},
+		{Name: "force", On: []Kind{Container}, Loss: "its work in progress: a running container is stopped first (force)"},
 		{
 			Name: "destroy_unreferenced_disks", Loss: "disks that its configuration does not name, " +
 				"as far as they are listed here (destroy_unreferenced_disks)",

@@ -13,7 +13,7 @@ var guestStop = Description{
 	Rights:   powerRights,
 	Order:    "Stop", Outcome: "stopped", Button: "Stop", Verb: "stop",
 	Headline: "STOP (as by pulling the plug) {target}",
-	Losses:   []string{"whatever it is doing, and what it has not written to its disks yet"},
+	Losses:   []string{"its work in progress, and what it has not written to its disks yet"},
 }
 
 var guestShutdown = Description{
@@ -29,7 +29,7 @@ var guestShutdown = Description{
 	Rights: powerRights,
 	Order:  "Shut down", Outcome: "shut down", Button: "Shutdown", Verb: "shut down",
 	Headline: "SHUT DOWN {target}",
-	Losses:   []string{"whatever it is doing{grace}"},
+	Losses:   []string{"its work in progress{grace}"},
 }
 
 var guestReboot = Description{
@@ -42,7 +42,7 @@ var guestReboot = Description{
 	Rights:   powerRights,
 	Order:    "Reboot", Outcome: "rebooted", Button: "Reboot", Verb: "reboot",
 	Headline: "REBOOT {target}",
-	Losses:   []string{"whatever it is doing{grace}"},
+	Losses:   []string{"its work in progress{grace}"},
 }
 
 // guestReset presses the reset button of a virtual machine. Its process goes on, so only the task shows that it was done.
@@ -57,7 +57,7 @@ var guestReset = Description{
 	Rights:   powerRights,
 	Order:    "Reset", Outcome: "reset", Button: "Reset", Verb: "reset",
 	Headline: "RESET (as by pressing the button) {target}",
-	Losses:   []string{"whatever it is doing, and what it has not written to its disks yet"},
+	Losses:   []string{"its work in progress, and what it has not written to its disks yet"},
 }
 
 var guestStart = Description{

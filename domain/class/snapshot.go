@@ -27,7 +27,7 @@ var snapshotRollback = Description{
 	Headline: "ROLL BACK to snapshot {snapshot}: {target}",
 	Losses: []string{
 		"everything written to its disks, and every change of its configuration, since snapshot {snapshot}",
-		"whatever it is doing: a running guest is stopped first, as by pulling the plug",
+		"its work in progress: a running guest is stopped first, as by pulling the plug",
 	},
 }
 

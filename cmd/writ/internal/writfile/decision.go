@@ -37,6 +37,6 @@ func DescribeIdentifiers(w io.Writer, d signedop.Document, now time.Time) {
 	}
 	fmt.Fprintln(w)
 	describeTerm(w, "Signed as", d.Role)
-	describeTerm(w, "For", d.Audience+" (agent/ledger)")
+	describeTerm(w, "For", d.Audience+" (the only service that accepts it)")
 	describeValidity(w, d, now)
 }

@@ -104,7 +104,7 @@ func describeOrigin(w io.Writer, reason, requestedBy, role, audience string) {
 	describeTerm(w, "Reason", reason)
 	describeTerm(w, "Requested by", requestedBy)
 	describeTerm(w, "Signed as", role)
-	describeTerm(w, "For", audience+" (agent/ledger)")
+	describeTerm(w, "For", audience+" (the only service that accepts it)")
 }
 
 // describeTerm prints a row, unless its value is empty.
