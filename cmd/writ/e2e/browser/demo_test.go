@@ -75,8 +75,11 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	click := func(label string) {
 		get[bool](alice, `(document.querySelector('[aria-label="`+label+`"]').click(), true)`)
 	}
+	get[bool](alice, `(performance.clearResourceTimings(), true)`) // the browser only keeps 250
 	click("Protection of wiki")
 	alice.sees("wiki is back")
+	// The page only watches the tag. While the keep is still running, a removal may be told to try again.
+	alice.until("the keep is answered", `() => performance.getEntriesByType('resource').some(call => call.name.endsWith('protection=0'))`)
 	click("Remove wiki")
 	alice.until("wiki is in the recycle bin again", `() => `+inBin)
 	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
