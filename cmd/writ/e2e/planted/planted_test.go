@@ -68,6 +68,8 @@ func TestPlanted(t *testing.T) {
 			switch passed, out := run(t, tested, x.test, "-overlay="+overlay(t, name, text)); {
 			case strings.Contains(out, "[build failed]"):
 				t.Errorf("the program doesn't compile with the mistake:\n%s", out)
+			case strings.Contains(out, "panic: test timed out"): // a busy machine can cause that without any mistake
+				t.Errorf("%s timed out, which doesn't show that it catches the mistake. Repeat it on an idle machine:\n%s", x.test, out)
 			case passed:
 				t.Errorf("%s passes with the mistake. Consequence: %s", x.test, x.cost)
 			default:
