@@ -235,7 +235,7 @@ func Stat(path string) fs.FileInfo {
 
 // Missing reports whether a file certainly doesn't exist. An inaccessible one may exist.
 func Missing(path string) bool {
-	_, err := os.Stat(path)
+	_, err := os.Stat(path) //nolint:gosec // the person names the file
 	return path != "" && errors.Is(err, fs.ErrNotExist)
 }
 
