@@ -49,7 +49,7 @@ var backupOffline = Description{
 	Looks:    backupLooks,
 	Order:    "Shut down and back up", Outcome: "backed up", Button: "Backup", Verb: "shut down and back up",
 	Headline: "SHUT DOWN FOR A BACKUP {target}",
-	Losses:   []string{"its work in progress; it is started again"},
+	Losses:   []string{"its work in progress; the guest is started again"},
 }
 
 var (

@@ -158,7 +158,7 @@ var calls = []Call{
 	{
 		Topic: Restart, Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/migrate", Open: true,
 		Title: "Migrate container {vmid} with a restart", Headline: "RESTART {target} to migrate it",
-		Losses: []string{"its work in progress: it is shut down, and started on the other node"},
+		Losses: []string{"its work in progress: the guest is shut down, and started on the other node"},
 	},
 	{
 		Topic: Restart, Method: "POST", Path: "/nodes/{node}/migrateall", Open: true,
