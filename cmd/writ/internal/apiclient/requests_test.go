@@ -40,3 +40,23 @@ func TestFindRequestSaysHowAGuestsRequestsDiffer(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestNamesTheRequestThatIncludesItsShutdown(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		c := &Client{HTTP: http.DefaultClient, Base: writtest.Answers(t, map[string]string{"/v1/requests": `{"requests":[
+		{"nonce":"shutdown","state":"open","target":{"guest":{"type":"qemu","vmid":421}}},
+		{"nonce":"restore","state":"open","after":"shutdown","target":{"guest":{"type":"qemu","vmid":421}}}]}`})}
+		if n, err := c.FindRequest(t.Context(), "421"); n != "restore" {
+			t.Errorf("got %q and error %v, want the restore", string(n), err)
+		}
+	})
+}
+
+func TestFindOrderPointsToKeepIfGuestHasNoRequest(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		c := &Client{HTTP: http.DefaultClient, Base: writtest.Answers(t, map[string]string{"/v1/requests": `{"requests":[]}`})}
+		if _, err := c.FindOrder(t.Context(), "db-2"); err == nil || !strings.Contains(err.Error(), "writ keep") {
+			t.Errorf("got %v, want advice to use writ keep", err)
+		}
+	})
+}
