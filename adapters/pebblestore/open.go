@@ -226,6 +226,9 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 			describeOwner(o.FS, dir), lockErr,
 		)
 	}
+	if broken != nil { // translate would hide its cause, such as a read-only lock file
+		return nil, errors.Join(broken, g.Unlock())
+	}
 	return nil, errors.Join(translate(err, ""), g.Unlock())
 }
 

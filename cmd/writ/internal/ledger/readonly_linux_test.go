@@ -1,14 +1,16 @@
 package ledger_test
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestReadOnlyLedgerAsksForACopy(t *testing.T) {
@@ -20,16 +22,31 @@ func TestReadOnlyLedgerAsksForACopy(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	refused := make(chan error)
-	go func() {
-		// Root may write to any file, so this thread acts as another user. It ends with its goroutine.
-		runtime.LockOSThread()
-		_ = syscall.Setfsuid(65534)
-		_, err := ledger.OpenWhole(dir)
-		refused <- err
-	}()
+	if os.Geteuid() == 0 { // root may write to any file
+		becomeOwnerOf(t, filepath.Dir(filepath.Dir(dir)))
+	}
 
-	if err := <-refused; err == nil || !strings.Contains(err.Error(), "writable copy") {
+	if _, err := ledger.OpenWhole(dir); err == nil || !strings.Contains(err.Error(), "writable copy") {
 		t.Errorf("got %v, want the advice to use a copy", err)
 	}
+}
+
+// becomeOwnerOf gives a folder to an ordinary user. The whole process then acts as that user, so the test must not be parallel.
+func becomeOwnerOf(t *testing.T, dir string) {
+	t.Helper()
+	const user = 65534
+
+	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, os.Lchown(path, user, -1))
+	})
+	if err == nil {
+		err = syscall.Seteuid(user)
+	}
+	slowtest.Need(t, "a second user", err == nil)
+
+	t.Cleanup(func() {
+		if err := syscall.Seteuid(0); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
