@@ -19,7 +19,7 @@ jobs:
       fail-fast: false
       matrix:
         # In one job, slow-tests reuses what quick-tests has compiled.
-        steps: [modules lint scripts, api demo, quick-tests slow-tests, race]
+        steps: [modules lint scripts, api demo, quick-tests slow-tests, race, archive]
     runs-on: ubuntu-24.04
     needs: go
     container:
