@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"runtime/debug"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -20,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
-// Handler returns the API as a handler. Panics become a 500, and requests beyond MaxConcurrent get a 503.
+// Handler returns the API as a handler. Panics become a 500, and requests that find no slot get a 503.
 func (a *API) Handler() http.Handler {
 	return route.CountRequests(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o := route.NewRecorder(w, r)
@@ -46,20 +45,6 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 			"this service has no tokens, so it only accepts requests addressed to localhost or a loopback address"), a.Log)
 		return
 	}
-	if !probe(r.URL.Path) { // a busy process is alive
-		select {
-		case a.slots <- struct{}{}:
-			o.Release = sync.OnceFunc(func() { <-a.slots })
-			defer o.Release()
-		default:
-			p := route.NewProblem(
-				http.StatusServiceUnavailable, route.Busy,
-				"too many concurrent requests; nothing was done, retry later",
-			)
-			route.SendProblem(o, p, a.Log)
-			return
-		}
-	}
 	if a.allowOrigins(o, r) {
 		return
 	}
@@ -74,6 +59,11 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 	_, pattern := a.mux.Handler(r)
 	if pattern != "" && path.Clean(r.URL.Path) == r.URL.Path {
 		w.Operation = pattern
+		if p := a.admission.admit(w, r); p != nil {
+			route.SendProblem(w, p, a.Log)
+			return
+		}
+		defer func() { w.Release() }() // authentication replaces the slot
 		a.mux.ServeHTTP(w, r)
 		return
 	}

@@ -57,7 +57,8 @@ func (a *API) registerHealth() {
 		return &healthOutput{Body: Health{Status: "ok"}}, nil
 	})
 	responses := a.Responses(Readiness{}, map[int]string{200: "The service is ready."}, nil)
-	responses["503"] = &huma.Response{Description: "The service is not ready.", Content: responses["200"].Content}
+	responses["503"].Description = "The service is not ready, or too many calls are waiting for the checks."
+	maps.Copy(responses["503"].Content, responses["200"].Content)
 	huma.Register(a.API, huma.Operation{
 		OperationID: "ready", Method: http.MethodGet, Path: readyPath, Summary: "Check whether the service is ready",
 		Description: "Returns the result of each check. If instances share a ledger, only the leader is ready.",

@@ -113,7 +113,8 @@ type Config struct {
 	Now     func() time.Time
 	Version string // of the program, for the OpenAPI document
 
-	// MaxConcurrent limits concurrent requests, including those that wait for an op; 0 means 512.
+	// MaxConcurrent limits concurrent requests, including those that wait for an op; 0 means 512. Up to 128 more are
+	// reserved for callers that have few in progress, and for saying no.
 	MaxConcurrent int
 	// MaxConnections limits open connections, including idle ones; 0 means 960 plus MaxSubscribers.
 	MaxConnections int
@@ -126,7 +127,7 @@ type API struct {
 	cfg          Config
 	mux          *http.ServeMux
 	anonymousLog route.LimitedLog
-	slots        chan struct{} // semaphore for concurrent requests
+	admission    admission
 	readiness    readiness
 	recovery     ops.RecoveryReader
 	lastRecovery ops.RecoveryReader // never calls the host
@@ -157,7 +158,7 @@ func New(cfg Config) (*API, error) {
 			API: humago.New(mux, openAPIConfig(cfg.Version)), Callers: who,
 			Ledger: cfg.Ledger, StoreName: cfg.StoreName, Forks: cfg.Forks, QueueLag: cfg.QueueLag, Log: cfg.Log, Now: cfg.Now,
 		},
-		cfg: cfg, mux: mux, slots: make(chan struct{}, cfg.MaxConcurrent),
+		cfg: cfg, mux: mux, admission: newAdmission(cfg.MaxConcurrent),
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
 	orders, hasOrders := cfg.Requests.(requests.Orders)

@@ -212,7 +212,7 @@ func (a *Authenticator) SignOut(ctx context.Context, r *http.Request, c Caller) 
 //
 // It only has buckets for configured names, so unauthenticated clients can't fill its memory.
 type rateLimiter struct {
-	perSecond float64 // 0: no limit
+	perSecond float64
 
 	mu      sync.Mutex // guards the fields below
 	buckets map[string]*bucket
@@ -229,9 +229,6 @@ func newRateLimiter(perSecond float64) *rateLimiter {
 
 // take counts a request, or returns how long to wait until the next is allowed.
 func (l *rateLimiter) take(caller string, now time.Time) (wait time.Duration) {
-	if l.perSecond <= 0 {
-		return 0
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	burst := max(1, 2*l.perSecond)
@@ -251,16 +248,26 @@ func (l *rateLimiter) take(caller string, now time.Time) (wait time.Duration) {
 }
 
 // Limit rejects a caller who sends too many requests. Unauthenticated callers on this machine have no limit.
-func (a *Authenticator) Limit(caller string) *Problem {
-	if !a.Identified() {
+func (a *Authenticator) Limit(caller string) *Problem { return a.limitBy(a.limiter, caller) }
+
+// limitRequest is Limit, but counts urgent requests separately.
+func (a *Authenticator) limitRequest(r *http.Request, caller string) *Problem {
+	if IsUrgent(r) {
+		return a.limitBy(a.urgent, caller)
+	}
+	return a.Limit(caller)
+}
+
+func (a *Authenticator) limitBy(limiter *rateLimiter, caller string) *Problem {
+	if !a.Identified() || a.cfg.RequestsPerSecond <= 0 {
 		return nil
 	}
-	wait := a.limiter.take(caller, a.now())
+	wait := limiter.take(caller, a.now())
 	if wait == 0 {
 		return nil
 	}
 	p := NewProblem(http.StatusTooManyRequests, RateLimited,
-		fmt.Sprintf("%s exceeds the limit of %g requests a second; nothing was done, retry later", caller, a.cfg.RequestsPerSecond))
+		fmt.Sprintf("%s exceeds the limit of %g requests a second; nothing was done, retry later", caller, limiter.perSecond))
 	p.RetryAfter(max(1, int(math.Ceil(wait.Seconds()))))
 	return p
 }

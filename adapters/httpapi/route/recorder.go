@@ -17,6 +17,8 @@ type Recorder struct {
 	Caller    string
 	Operation string // method and path, as registered
 	Release   func() // releases the request's slot; idempotent
+	// Admit may reject the request once its caller is known; optional.
+	Admit func(Caller) *Problem
 
 	conn      *Conn
 	admitted  bool // the response holds an unauthenticated slot; see Conn.BeginAnonymous
@@ -77,12 +79,21 @@ func (o *Recorder) begin(status int) {
 // Unwrap lets http.ResponseController reach the connection.
 func (o *Recorder) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
-// recordCaller records the authenticated caller.
-func recordCaller(w http.ResponseWriter, caller string) {
-	if o, ok := w.(*Recorder); ok {
-		o.Caller = caller
-		o.conn.MarkKnown()
+// admitCaller records the authenticated caller, unless there is no room for its request.
+func admitCaller(w http.ResponseWriter, caller Caller) *Problem {
+	o, ok := w.(*Recorder)
+	if !ok {
+		return nil
 	}
+	if o.Admit != nil {
+		if p := o.Admit(caller); p != nil {
+			return p // it stays anonymous, so that a flood is throttled and doesn't fill the log
+		}
+	}
+
+	o.Caller = caller.Name
+	o.conn.MarkKnown()
+	return nil
 }
 
 // RecordStreaming marks a response that sets its own deadlines, and releases the request's slot.

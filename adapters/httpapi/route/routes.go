@@ -80,14 +80,17 @@ func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, s
 	return o
 }
 
-// Requires makes an operation require one of the scopes, and applies the caller's rate limit. Both checks run before the body is
+// Requires makes an operation require one of the scopes, and applies the caller's limits. These checks run before the body is
 // read.
 func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
 		r, w := humago.Unwrap(ctx)
 		caller, p := a.Callers.Authorize(r, scopes...)
 		if p == nil {
-			p = a.Callers.Limit(caller.Name)
+			p = a.Callers.limitRequest(r, caller.Name)
+		}
+		if p == nil {
+			p = admitCaller(w, caller)
 		}
 		if p != nil {
 			if p.Status == http.StatusUnauthorized {
@@ -96,7 +99,6 @@ func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)
 			SendProblem(w, p, a.Log)
 			return
 		}
-		recordCaller(w, caller.Name)
 		next(withCaller(ctx, caller))
 	}
 }

@@ -26,8 +26,8 @@ export const getText = (path, options) => call('GET', path, undefined, options);
 export const post = async (path, body, options) => json(await call('POST', path, body, options));
 
 /**
- * insisting returns a post for one click that says no. While the ledger is unavailable, it repeats its requests for a minute in all,
- * even after the reader has left the view.
+ * insisting returns a post for one click that says no. While the service is busy or its ledger is unavailable, it repeats its requests
+ * for a minute in all, even after the reader has left the view.
  * @param {(warning: string) => void} warn gets a text for the reader at the first failure
  * @returns {(path: string, body: object) => Promise<any>}
  */
@@ -40,7 +40,8 @@ export function insisting(warn) {
       try {
         return await post(path, body);
       } catch (problem) {
-        if (problem.reason !== 'unavailable' || problem.halted || problem.damaged || problem.lasting) throw problem;
+        const mayPass = ['unavailable', 'busy', 'rate-limited'].includes(problem.reason);
+        if (!mayPass || problem.halted || problem.damaged || problem.lasting) throw problem;
         if (!until) warn(`${textOf(problem)} Trying again for up to a minute.`);
         until ??= began + 60_000;
         const now = performance.now();

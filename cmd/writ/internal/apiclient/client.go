@@ -93,6 +93,9 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		return nil, err
 	}
 	req.Header = header
+	if ctx.Value(urgentKey{}) != nil {
+		req.Header.Set(route.UrgentHeader, "true")
+	}
 	if c.token != nil {
 		req.Header.Set("Authorization", "Bearer "+string(c.token))
 	}

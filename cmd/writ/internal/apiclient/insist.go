@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -24,21 +25,25 @@ type insistence struct {
 	until   time.Time // zero before the first failure
 }
 
-type insistenceKey struct{}
+type (
+	insistenceKey struct{}
+	urgentKey     struct{}
+)
 
-// Insist returns a context for a command that says no, and is safe to repeat. While the service's ledger is unavailable, its calls
-// are repeated, for a minute in all. People read the warning at the first failure.
+// Insist returns a context for a command that says no, and is safe to repeat. Its calls are urgent. While the service is
+// busy or its ledger is unavailable, they are repeated, for a minute in all. People read the warning at the first failure.
 func Insist(ctx context.Context, c *console.Console, warning string) context.Context {
+	ctx = context.WithValue(ctx, urgentKey{}, true)
 	return context.WithValue(ctx, insistenceKey{}, &insistence{console: c, warning: warning})
 }
 
-// Once undoes Insist, for a call that can fail because of the host.
+// Once turns off the repeats of Insist, for a call that is optional or can fail because of the host. The call stays urgent.
 func Once(ctx context.Context) context.Context { return context.WithValue(ctx, insistenceKey{}, nil) }
 
 // awaitRepeat reports whether a call that began at a time is to be repeated, and pauses first.
 func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
 	in, insists := ctx.Value(insistenceKey{}).(*insistence)
-	if !insists || p == nil || p.Reason != route.Unavailable {
+	if !insists || p == nil || !slices.Contains([]string{route.Unavailable, route.Busy, route.RateLimited}, p.Reason) {
 		return false
 	}
 	if p.Halted || p.Damaged || p.Lasting { // a retry wouldn't help

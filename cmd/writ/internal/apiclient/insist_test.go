@@ -1,6 +1,7 @@
 package apiclient
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -19,7 +20,8 @@ type slowFailure struct{ problem route.Problem }
 func (f slowFailure) RoundTrip(*http.Request) (*http.Response, error) {
 	time.Sleep(10 * time.Second)
 	w := httptest.NewRecorder()
-	f.problem.Status, f.problem.Reason = http.StatusServiceUnavailable, route.Unavailable
+	f.problem.Status = cmp.Or(f.problem.Status, http.StatusServiceUnavailable)
+	f.problem.Reason = cmp.Or(f.problem.Reason, route.Unavailable)
 	route.SendProblem(w, &f.problem, slog.New(slog.DiscardHandler))
 	return w.Result(), nil
 }
@@ -32,6 +34,8 @@ func TestInsistRepeatsForAMinuteInAll(t *testing.T) {
 	}{
 		"outage":  {seconds: 54, warnings: 1},
 		"keep":    {problem: route.Problem{Detail: "careful: no database", Cause: "no database"}, seconds: 54, warnings: 1},
+		"busy":    {problem: route.Problem{Reason: route.Busy}, seconds: 54, warnings: 1},
+		"rate":    {problem: route.Problem{Status: http.StatusTooManyRequests, Reason: route.RateLimited}, seconds: 54, warnings: 1},
 		"json":    {json: true, seconds: 54},
 		"standby": {problem: route.Problem{Lasting: true}, seconds: 10},
 		"halt":    {problem: route.Problem{Halted: true}, seconds: 10},

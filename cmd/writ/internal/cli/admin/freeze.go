@@ -42,7 +42,7 @@ To end it, click the freeze on the web page, or run:
 				return err
 			}
 			// The freeze comes first, and also works with a token that may not read the policy.
-			if policy, err := c.Policy(cmd.Context()); err == nil {
+			if policy, err := c.Policy(apiclient.Once(ctx)); err == nil {
 				PrintUnfreezeRoles(console.SafeWriter{W: a.Err}, policy.Roles)
 			}
 			return nil

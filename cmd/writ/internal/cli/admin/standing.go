@@ -153,17 +153,17 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			}
 			plan := powerchange.Plan{Void: []op.Nonce{n}}
 			if dryRun {
-				effect, err := plan.Effect(cmd.Context(), c, a.Now())
+				effect, err := plan.Effect(apiclient.Once(ctx), c, a.Now())
 				if err != nil {
 					return err
 				}
 				return a.Show(effect, effect.Print)
 			}
-			plan.Show(cmd.Context(), a.Err, c, a.Now())
+			plan.Show(apiclient.Once(ctx), a.Err, c, a.Now())
 			return changeStanding(ctx, a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
 				func(w io.Writer, s requests.StandingOrder) {
 					standingText(w, s)
-					warnOfOtherOrders(cmd.Context(), console.SafeWriter{W: a.Err}, c, s)
+					warnOfOtherOrders(apiclient.Once(ctx), console.SafeWriter{W: a.Err}, c, s)
 				})
 		},
 	}

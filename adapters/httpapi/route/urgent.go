@@ -1,0 +1,29 @@
+package route
+
+import (
+	"net/http"
+	"path"
+	"slices"
+)
+
+// UrgentHeader, with the value "true", marks a read that prepares a no, such as the lookup of the guest to keep. The route can't
+// tell: a runaway script may be reading the same list with the same token.
+const UrgentHeader = "Writ-Urgent"
+
+// minUrgentRate keeps a low rate limit from delaying a keep of many guests.
+const minUrgentRate = 100
+
+// noPaths match the routes that say no.
+var noPaths = []string{"/v1/bin/*/*/keep", "/v1/requests/*/withdraw", "/v1/ops/*/void", "/v1/standing/*/void", "/v1/freeze"}
+
+// IsUrgent reports whether a request says no, or prepares that. Such requests have their own rate limit and reserved slots.
+// Both are limited for each caller, so a caller that marks every read only delays its own no.
+func IsUrgent(r *http.Request) bool {
+	if r.Method == http.MethodGet {
+		return r.Header.Get(UrgentHeader) == "true"
+	}
+	return r.Method == http.MethodPost && slices.ContainsFunc(noPaths, func(pattern string) bool {
+		matches, _ := path.Match(pattern, r.URL.Path) // the patterns are valid
+		return matches
+	})
+}
