@@ -191,6 +191,32 @@ func TestWaitingCallsTogetherLeaveConnectionsFree(t *testing.T) {
 	}, withCallers, withSilentHost)
 }
 
+func TestCallerOverItsLimitTakesTurnsOnAFullListener(t *testing.T) {
+	bubble(t, func(t *testing.T, s *site, l *pipes) {
+		defer s.api.Drain()
+		flood(l, 7, "script", waitingSubmit)
+
+		rejected := l.dial()
+		for _, want := range []int{http.StatusServiceUnavailable, 0} {
+			if status := sendAs(rejected, "script", waitingSubmit); status != want {
+				t.Errorf("the script got %d, want 503 and then a closed connection", status)
+			}
+		}
+		synctest.Wait()
+
+		carol := l.dial()
+		next := l.dial()
+		defer next.Close()
+		synctest.Wait()
+		if status := sendAs(carol, "carol", call{method: "GET", path: "/v1/ops"}); status != http.StatusOK {
+			t.Errorf("a new connection got %d, want it to be served before the next one evicts it", status)
+		}
+	}, withCallers, withSilentHost, func(c *httpapi.Config) {
+		c.MaxConcurrent = 7
+		c.MaxConnections = 8
+	})
+}
+
 // These calls wait for a mutex, which a bubble doesn't count as waiting.
 func TestWaitingReadinessCallsAreLimited(t *testing.T) {
 	answer := make(chan struct{})

@@ -25,7 +25,8 @@ type LimitedListener struct {
 
 	mu        sync.Mutex // guards the fields below, and the state of each connection
 	open      map[*Conn]struct{}
-	anonymous int // unauthenticated responses in progress
+	anonymous int       // unauthenticated responses in progress
+	lastShed  time.Time // see shed
 }
 
 // LimitListener limits the open connections of a listener.
@@ -45,6 +46,7 @@ type Conn struct {
 
 	// limiter.mu guards the fields below.
 	known      bool      // an authenticated caller has used this connection
+	answered   bool      // a request has ended
 	requests   int       // requests in progress
 	lastActive time.Time // when it was accepted, or a request last began or ended
 
@@ -71,6 +73,7 @@ func (b *LimitedListener) Accept() (net.Conn, error) {
 		}
 		select {
 		case <-b.change:
+		case <-time.After(shedGrace):
 		case <-b.closed:
 			_ = c.Close()
 			return nil, net.ErrClosed
@@ -86,7 +89,33 @@ func (b *LimitedListener) enter(p *Conn) (entered bool, spare *Conn) {
 		b.open[p] = struct{}{}
 		return true, nil
 	}
-	return false, b.evictable()
+	spare = b.evictable()
+	isNew := spare != nil && !spare.answered && time.Since(spare.lastActive) < shedGrace
+	if isNew && time.Since(b.lastShed) < shedGrace {
+		return false, nil // connections are closing anyway, and an eviction could hit a no that hasn't been read yet
+	}
+	return false, spare
+}
+
+// shedGrace is how long a new connection is safe from eviction while others are being shed.
+const shedGrace = 2 * time.Second
+
+// shed reports whether the connection of a caller that is over its limit should end with the response. It should if the listener is
+// nearly full. A script with thousands of connections then takes turns with other clients in the kernel's queue. Evictions alone
+// are too slow to keep that queue moving, because each waits for the connection's goroutine.
+func (p *Conn) shed() bool {
+	if p == nil {
+		return false
+	}
+	b := p.limiter
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.open) < b.most-b.most/8 {
+		return false
+	}
+
+	b.lastShed = time.Now()
+	return true
 }
 
 // evictable picks the connection to close. If unauthenticated clients hold more than a quarter of all, it is
@@ -203,6 +232,7 @@ func (p *Conn) CountRequest(n int) {
 	}
 	p.limiter.mu.Lock()
 	p.requests += n
+	p.answered = p.answered || n < 0
 	p.lastActive = time.Now()
 	p.limiter.mu.Unlock()
 	if n < 0 {

@@ -96,6 +96,10 @@ func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)
 			if p.Status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="writ"`)
 			}
+			isOverLimit := p.Reason == Busy || p.Reason == RateLimited
+			if isOverLimit && ConnOf(r.Context()).shed() {
+				w.Header().Set("Connection", "close")
+			}
 			SendProblem(w, p, a.Log)
 			return
 		}
