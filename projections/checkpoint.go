@@ -211,6 +211,10 @@ type progress struct {
 	lag     Lag
 	ended   bool
 	changed chan struct{} // closed and replaced by each change
+	lastErr error
+
+	// rebuildsRequested counts the calls of Rebuild, and rebuildsBegun those after which the view was cleared.
+	rebuildsRequested, rebuildsBegun int
 }
 
 // Lag returns the current progress.
@@ -218,6 +222,20 @@ func (r *Runner) Lag() Lag {
 	r.progress.mu.Lock()
 	defer r.progress.mu.Unlock()
 	return r.progress.lag
+}
+
+// LastError returns the newest error of Run, even if the view has recovered since; nil if there was none.
+func (r *Runner) LastError() error {
+	r.progress.mu.Lock()
+	defer r.progress.mu.Unlock()
+	return r.progress.lastErr
+}
+
+// RebuildPending reports whether a call of Rebuild hasn't cleared the view yet. Afterwards, Lag describes the new view.
+func (r *Runner) RebuildPending() bool {
+	r.progress.mu.Lock()
+	defer r.progress.mu.Unlock()
+	return r.progress.rebuildsBegun < r.progress.rebuildsRequested
 }
 
 // Filter selects the events that the view reads. It doesn't lag behind any others.
@@ -318,6 +336,7 @@ func (p *progress) failing(err error) {
 	p.change(func() {
 		p.lag.CaughtUp = false
 		p.lag.Err = err
+		p.lastErr = err
 	})
 }
 
@@ -326,5 +345,6 @@ func (p *progress) end(err error) {
 		p.ended = true
 		p.lag.CaughtUp = false
 		p.lag.Err = err
+		p.lastErr = err
 	})
 }

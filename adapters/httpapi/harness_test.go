@@ -188,6 +188,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		LastUses: func(context.Context) (map[string]time.Time, error) { return nil, s.away },
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},
+			Refusals: func(context.Context, ops.RefusalQuery) (ops.RefusalList, error) { return ops.RefusalList{}, nil },
 			GuestRecord: func(_ context.Context, guest string) (*audit.GuestRecord, error) {
 				return audit.NewGuestRecord(guest), nil
 			},
@@ -214,6 +215,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 				_, err := io.WriteString(w, `{"kind":"start"}`+"\n"+s.changes)
 				return err
 			},
+			Views:   func() []record.View { return nil },
 			Rebuild: func(view string) { s.status.rebuilt = append(s.status.rebuilt, view) },
 			Backup: func(context.Context, string) (record.BackupMade, error) {
 				t.Error("a backup was asked for")

@@ -89,12 +89,12 @@ type section struct {
 
 var sections = []section{
 	{"ops", "Submit, plan and inspect operations.", []string{
-		"/v1/ops", "/v1/applied", "/v1/activity", "/v1/plan", "/v1/guests", "/v1/stories",
+		"/v1/ops", "/v1/applied", "/v1/refusals", "/v1/activity", "/v1/plan", "/v1/guests", "/v1/stories",
 	}},
 	{"requests", "Operations that wait for approval.", []string{"/v1/orders", "/v1/requests", "/v1/bin"}},
 	{"standing orders", "Signed permissions for programs.", []string{"/v1/standing", "/v1/freeze"}},
 	{"recovery", "Operations in flight, and those that people must settle.", []string{"/v1/recovery"}},
-	{"record", "Follow, verify and copy the ledger.", []string{"/v1/events", "/v1/changes", "/v1/audit", "/v1/store"}},
+	{"record", "Follow, verify and copy the ledger.", []string{"/v1/events", "/v1/changes", "/v1/audit", "/v1/store", "/v1/projections"}},
 	{"callers", "Sessions, roles and keys.", []string{"/v1/session", "/v1/policy", "/v1/people", "/v1/passkeys"}},
 	{
 		"service", "The health of the service, and the release of its host.",

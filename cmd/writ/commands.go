@@ -31,8 +31,8 @@ var groups = []struct {
 }{
 	{"Every day:", true, []string{"approve", "bin", "changes", "decline", "keep", "request", "status"}},
 	{"To set up and look after writ:", true, []string{"backup", "demo", "doctor", "invite", "setup"}},
-	{"For programs and auditors:", true, []string{"audit", "events", "ops", "submit"}},
-	{"Operations", false, []string{"applied", "plan", "recovery", "requests"}},
+	{"For programs and auditors:", true, []string{"applied", "audit", "events", "ops", "projections", "recovery", "refusals", "submit"}},
+	{"Operations", false, []string{"plan", "requests"}},
 	{"Signed files", false, []string{"cosign", "inspect", "keygen", "sign", "void"}},
 	{"Tools", false, []string{"freeze", "gateway", "mcp", "standing", "token", "unfreeze"}},
 	{"People", false, []string{"login", "notify", "passkey", "people", "policy"}},
@@ -41,10 +41,11 @@ var groups = []struct {
 
 // synonyms are the words that people try in place of a command's name.
 var synonyms = map[string][]string{
-	"keep":    {"undo"},
-	"request": {"remove", "destroy", "delete"},
-	"events":  {"subscribe"},
-	"audit":   {"replay"},
+	"keep":        {"undo"},
+	"request":     {"remove", "destroy", "delete"},
+	"events":      {"subscribe"},
+	"audit":       {"replay"},
+	"projections": {"views"},
 }
 
 func newRootCmd(c *console.Console) *cobra.Command {

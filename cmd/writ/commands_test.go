@@ -30,8 +30,8 @@ func TestHelpGroupsCommands(t *testing.T) {
 	t.Parallel()
 	help := mustRun(t, "--help")
 	first, rest, _ := strings.Cut(help, "\nMore commands:\n")
-	if described := regexp.MustCompile(`(?m)^  [a-z]+ {2,}[A-Z]`).FindAllString(first, -1); len(described) != 16 {
-		t.Errorf("writ --help describes %d commands, want 16:\n%s", len(described), help)
+	if described := regexp.MustCompile(`(?m)^  [a-z]+ {2,}[A-Z]`).FindAllString(first, -1); len(described) != 20 {
+		t.Errorf("writ --help describes %d commands, want 20:\n%s", len(described), help)
 	}
 	for _, named := range []string{"unfreeze", "restore", "store"} {
 		if !strings.Contains(rest, " "+named) {
@@ -142,7 +142,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"changes ls --state failed,done":        `--state "done" is not one of in-flight, started,`,
 		"ops ls --url http://127.0.0.1:1":       "does writ serve run there? --url names another place",
 		"audit verify --url http://127.0.0.1:1": "does writ serve run there? --url names another place",
-		"store rebuild-views everything":        `there is no view "everything": they are appliedkeys, attempts, guests, keys, orders, recoveryqueue, requests, seal, status, stories, traces`,
+		"store rebuild-views everything":        `there is no view "everything": they are appliedkeys, attempts, guests, keys, orders, recoveryqueue, refusals, requests, seal, status, stories, traces`,
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		if !strings.Contains(line, "--url") {

@@ -43,6 +43,8 @@ type Config struct {
 	RecordsChanges bool
 	// Applied lists spent nonces; nil disables the route.
 	Applied AppliedKeys
+	// Refusals lists refused writs; nil disables the route.
+	Refusals func(ctx context.Context, q RefusalQuery) (RefusalList, error)
 	// Guests lists the host's guests; nil disables the route.
 	Guests func(ctx context.Context) ([]Guest, error)
 	// DescribeGuest reads a guest, and returns nil if there is none; nil disables the route.
@@ -85,6 +87,7 @@ func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a.registerOps()
 	a.registerTaskLog()
 	a.registerApplied()
+	a.registerRefusals()
 	a.registerOpsList()
 	a.registerActivity()
 	a.registerPlan()

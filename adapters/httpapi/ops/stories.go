@@ -46,6 +46,8 @@ type GuestEvidence struct {
 	Candidates []audit.Candidate `json:"candidates" nullable:"false" doc:"The orders of these guests, oldest first. Harmless ones only count if there are no others."`
 	Excerpt    string            `json:"excerpt" doc:"The newest guest's orders, and the events on which they depend, in the form of an export."`
 	Nameless   []string          `json:"nameless,omitempty" nullable:"false" doc:"If no guest matches: recent destroys outside writ for which no name is on record, in sentences."`
+
+	RefusedWrits audit.RefusedWrits `json:"refused_writs,omitzero" doc:"The refused writs that named one of the VMIDs. They are no part of any story."`
 }
 
 type evidenceOutput struct{ Body GuestEvidence }
@@ -120,6 +122,7 @@ func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOu
 	return &evidenceOutput{Body: GuestEvidence{
 		Stories: told.newest(recentGuests, status.MaxLimit), Excerpt: excerpt.String(),
 		Candidates: audit.CandidatesIn(recent), Nameless: lost.NamelessDestroys(),
+		RefusedWrits: a.refusalsOf(ctx, audit.VMIDsOf(in.Guest, recent)),
 	}}, nil
 }
 

@@ -34,6 +34,8 @@ type Config struct {
 	Origin period.Origin
 	// Rebuild starts rebuilding the named view, and returns immediately; nil disables the route.
 	Rebuild func(view string)
+	// Views returns the projections; nil disables their route.
+	Views func() []View
 }
 
 type api struct {
@@ -65,4 +67,5 @@ func Register(routes *route.Routes, observer Observer, cfg Config) {
 	a.registerAlarms()
 	a.registerBackup()
 	a.registerRebuild()
+	a.registerProjections()
 }

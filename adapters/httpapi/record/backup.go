@@ -55,13 +55,13 @@ func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error
 
 type rebuildInput struct {
 	Body struct {
-		View string `json:"view" enum:"appliedkeys,attempts,guests,keys,orders,recoveryqueue,requests,seal,status,stories,traces" doc:"The view to rebuild."`
+		View string `json:"view" enum:"appliedkeys,attempts,guests,keys,orders,recoveryqueue,refusals,requests,seal,status,stories,traces" doc:"The view to rebuild."`
 	}
 }
 
 // A Rebuild confirms that a rebuild has started.
 type Rebuild struct {
-	View string `json:"view" enum:"appliedkeys,attempts,guests,keys,orders,recoveryqueue,requests,seal,status,stories,traces" doc:"The view that is being rebuilt."`
+	View string `json:"view" enum:"appliedkeys,attempts,guests,keys,orders,recoveryqueue,refusals,requests,seal,status,stories,traces" doc:"The view that is being rebuilt."`
 }
 
 type rebuildOutput struct{ Body Rebuild }
@@ -73,7 +73,7 @@ func (a *api) registerRebuild() {
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "rebuild-view", Path: "/v1/store/rebuild-view", Summary: "Rebuild a view", DefaultStatus: http.StatusAccepted,
 		Description: "Clears the view and builds it from the whole ledger. " +
-			"Until that is done, its lists are incomplete and caught_up is false.",
+			"Until that is done, its lists are incomplete and caught_up is false. GET /v1/projections shows the progress.",
 	}, Rebuild{}, map[int]string{202: "The rebuild has started, or is about to."}, nil, route.ScopeBackup), a.rebuildView)
 }
 

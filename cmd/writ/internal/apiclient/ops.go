@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -130,6 +131,16 @@ func (c *Client) Ops(ctx context.Context, query url.Values) (ops.OpList, error) 
 // Applied returns a page of the list of spent nonces.
 func (c *Client) Applied(ctx context.Context, query url.Values) (ops.AppliedList, error) {
 	return get[ops.AppliedList](ctx, c, "/v1/applied?"+query.Encode())
+}
+
+// Refusals returns a page of the list of refused writs.
+func (c *Client) Refusals(ctx context.Context, query url.Values) (ops.RefusalList, error) {
+	return get[ops.RefusalList](ctx, c, "/v1/refusals?"+query.Encode())
+}
+
+// Projections returns how far each view is.
+func (c *Client) Projections(ctx context.Context) (record.ProjectionList, error) {
+	return get[record.ProjectionList](ctx, c, "/v1/projections")
 }
 
 // Recovery returns the operations in flight and why they are.

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -72,6 +73,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		asked    = l.newView(ctx, requests.View{})
 		stories  = l.newView(ctx, storyview.View{})
 		waiting  = l.newView(ctx, guests.View{})
+		refused  = l.newView(ctx, refusalview.View{})
 
 		who      = journal.Identity{Site: gate.Site{Agent: l.agent, Ledger: provenance.Audience}}
 		then     = stoppedClock{at: l.Time}
@@ -82,7 +84,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		readOnly = func() error { return errReadOnly }
 	)
 	l.prepare = map[string][]func() error{
-		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build},
+		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build}, "refusals": {refused.build},
 		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},
 		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
@@ -124,6 +126,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Ops: ops.Config{
 			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner), Replayed: true,
 			Changes: changefiles.At(l.dir), RecordsChanges: true, FindGuests: storyview.Reader(stories.Runner),
+			Refusals: refusalview.Reader(refused.Runner),
 		},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,

@@ -11,8 +11,11 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -69,8 +72,16 @@ func TestCurrentViewEqualsRebuiltViewAtAnyLag(t *testing.T) {
 	plan, store := agedPlan{periods: 1, workdays: 2, until: bubbletest.Start}, storetest.NewMemory(faultLedger)
 	h := newBinSite(t).newAgedHistory(plan)
 	h.age(store, plan)
+	refusals := journal.NewAppender(store, op.GateStream("other"))
+	for i := range 30 {
+		r := op.Refused{At: bubbletest.Start, Intent: op.Intent{Target: op.Target{Guest: &op.Guest{VMID: 100 + i%3}}}}
+		_, err := refusals.Append(t.Context(), "test", op.TypeRefused, func(uint64) ([]byte, error) { return op.Marshal(r) })
+		h.must(err)
+	}
+
 	for _, p := range []projections.Projection{
 		appliedkeys.View{}, new(attempts.Announced), guests.View{}, keyview.View{}, new(recoveryqueue.Queue), requests.View{}, status.View{},
+		refusalview.View{},
 	} {
 		var positions []eventstore.Position
 		for e, err := range store.ReadAll(t.Context(), eventstore.Cursor{}, p.Filter()) {

@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -167,12 +168,13 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			},
 			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.of(storyview.View{})),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
-			ReadGuest: s.Host.ReadGuest,
+			ReadGuest: s.Host.ReadGuest, Refusals: refusalview.Reader(s.views.of(refusalview.View{})),
 		},
 		Record: record.Config{
 			Events:         s.subscribed,
 			MaxSubscribers: c.Limits.Subscribers,
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
+			Views:          s.views.list,
 			Rebuild:        func(view string) { s.View(view).Rebuild() },
 			Backup: func(ctx context.Context, name string) (record.BackupMade, error) {
 				made, err := ledger.Backup(ctx, s.Store, c.Store.Backups, name)

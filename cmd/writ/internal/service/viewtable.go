@@ -5,6 +5,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/traceview"
 	"github.com/writ-pve/writ/domain/journal"
@@ -21,23 +22,25 @@ import (
 // viewTable lists all views. A row is enough to start a view, to monitor it, and to let people rebuild it.
 func viewTable(ledger journal.Ledger) []viewRow {
 	return []viewRow{
-		{projection: &attempts.Announced{}, replay: firstReplay, neededToStart: true},
-		{projection: &recoveryqueue.Queue{}, replay: firstReplay, neededToStart: true},
-		{projection: requests.View{}, replay: firstReplay},
-		{projection: status.View{}, replay: mainReplay},
-		{projection: appliedkeys.View{}, replay: mainReplay},
-		{projection: guests.View{}, replay: mainReplay},
-		{projection: seal.View{}, replay: mainReplay, rebuildsItself: true},
-		{projection: traceview.View{}, replay: mainReplay, rebuildsItself: true},
-		{projection: storyview.View{}, replay: mainReplay, rebuildsItself: true},
-		{projection: keyview.View{}, replay: mainReplay, rebuildsItself: true},
-		{projection: orderview.New(ledger), replay: lastReplay, rebuildsItself: true},
+		{projection: &attempts.Announced{}, purpose: "the op behind each attempt's token", replay: firstReplay, neededToStart: true},
+		{projection: &recoveryqueue.Queue{}, purpose: "the ops in flight, for recovery", replay: firstReplay, neededToStart: true},
+		{projection: requests.View{}, purpose: "the requests for approval", replay: firstReplay},
+		{projection: status.View{}, purpose: "all ops and decisions, for lists", replay: mainReplay},
+		{projection: appliedkeys.View{}, purpose: "the nonces that can't run again", replay: mainReplay},
+		{projection: guests.View{}, purpose: "the guests that are waiting for an op", replay: mainReplay},
+		{projection: seal.View{}, purpose: "the running hash for the next seal", replay: mainReplay, rebuildsItself: true},
+		{projection: traceview.View{}, purpose: "what writ has left on the host", replay: mainReplay, rebuildsItself: true},
+		{projection: storyview.View{}, purpose: "what became of each guest", replay: mainReplay, rebuildsItself: true},
+		{projection: keyview.View{}, purpose: "when each key was last used", replay: mainReplay, rebuildsItself: true},
+		{projection: refusalview.View{}, purpose: "the writs that were refused", replay: lastReplay, rebuildsItself: true},
+		{projection: orderview.New(ledger), purpose: "the status of each ended order", replay: lastReplay, rebuildsItself: true},
 	}
 }
 
 // A viewRow says how the service runs one view.
 type viewRow struct {
 	projection projections.Projection
+	purpose    string // for writ projections
 	replay     int
 	// neededToStart: nothing is launched until the view is complete. If it missed an op in flight, another op could get that target.
 	neededToStart bool
@@ -50,7 +53,7 @@ type viewRow struct {
 const (
 	firstReplay = iota // the views that ops and keeps need
 	mainReplay
-	lastReplay // views that read streams, and that nothing waits for
+	lastReplay // views that nothing waits for
 	replayCount
 )
 

@@ -25,6 +25,7 @@ func newRebuildViewsCmd(a *app) *cobra.Command {
 	var (
 		f    apiclient.Flags
 		path string
+		wait bool
 	)
 	cmd := &cobra.Command{
 		Use:   "rebuild-views [VIEW...]",
@@ -37,7 +38,7 @@ the running service, which takes the scope backup. While the service is stopped,
 --config: the next start rebuilds the views, and launches nothing until
 ` + strings.Join(service.ViewsNeededToStart, " and ") + ` are complete. Without a VIEW all are rebuilt:
 ` + strings.Join(service.ViewNames, ", ") + `.
-The view status is behind writ ops ls.`,
+writ projections says what each one holds.`,
 		ValidArgs: service.ViewNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
@@ -49,13 +50,10 @@ The view status is behind writ ops ls.`,
 				args = service.ViewNames
 			}
 			if path == "" {
-				if err := requestRebuild(cmd.Context(), f, args); err != nil {
-					return err
-				}
-				return a.Show(rebuildViewsResult{args}, func(w io.Writer) {
-					fmt.Fprintf(w, "The service builds again: %s. "+
-						"Until that is done, lists are incomplete and say so.\n", strings.Join(args, ", "))
-				})
+				return a.requestRebuild(cmd.Context(), f, args, wait)
+			}
+			if wait {
+				return console.Usagef("--wait needs a running service, and can't be combined with --config")
 			}
 			c, err := config.Load(path, os.Environ())
 			if err != nil {
@@ -71,11 +69,12 @@ The view status is behind writ ops ls.`,
 	}
 	f.Register(cmd)
 	cmd.Flags().StringVar(&path, "config", "", "configuration file of a stopped service: rebuild at its next start")
+	cmd.Flags().BoolVar(&wait, "wait", false, "show the progress until the views are rebuilt")
 	return cmd
 }
 
 // requestRebuild asks a running service. After an error it may rebuild some of them.
-func requestRebuild(ctx context.Context, f apiclient.Flags, names []string) error {
+func (a *app) requestRebuild(ctx context.Context, f apiclient.Flags, names []string, wait bool) error {
 	c, err := f.Open()
 	if err != nil {
 		return err
@@ -85,5 +84,14 @@ func requestRebuild(ctx context.Context, f apiclient.Flags, names []string) erro
 			return err
 		}
 	}
-	return nil
+
+	listed := strings.Join(names, ", ")
+	text := "The service builds again: " + listed + ". Until that is done, lists are incomplete and say so."
+	if wait {
+		if err := a.awaitRebuild(ctx, c, names); err != nil {
+			return err
+		}
+		text = "Rebuilt: " + listed + "."
+	}
+	return a.Show(rebuildViewsResult{names}, func(w io.Writer) { fmt.Fprintln(w, text) })
 }

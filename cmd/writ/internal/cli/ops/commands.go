@@ -17,6 +17,7 @@ func Commands(c *console.Console) []*cobra.Command {
 	events.AddCommand(newEventsTailCmd(a), newEventsSchemasCmd(a))
 	return []*cobra.Command{
 		newOpsCmd(a), newChangesCmd(a), newSubmitCmd(a), newVoidCmd(a), newRecoveryCmd(a), newAppliedCmd(a), newAuditCmd(a), events,
+		newRefusalsCmd(a), newProjectionsCmd(a),
 	}
 }
 
