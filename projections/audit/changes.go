@@ -45,7 +45,7 @@ type changeAudit struct {
 
 	counts  Changes
 	records []changeRecord    // those that have lines
-	open    map[string]bool   // calls without a result yet
+	open    map[string]bool   // calls without the host's answer
 	sealed  map[string]string // the instance of each line that a seal names, by digest
 	found   map[string]bool   // those lines that were read
 	counted map[string]bool   // all lines that were read, as records can overlap; nil if there is only one record
@@ -137,7 +137,9 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 func (a *changeAudit) count(e change.Entry, digest string) {
 	c := &a.counts
 	if e.Kind == change.Answered && e.Result != nil { // even a repeated one: only this record may have its call
-		delete(a.open, e.ID)
+		if e.Result.Outcome() != change.Unknown {
+			delete(a.open, e.ID)
+		}
 		c.dropRefusedShell(e)
 	}
 	if a.counted[digest] {

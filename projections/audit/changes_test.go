@@ -72,3 +72,27 @@ func TestUnreadableChangesMakeNoSoundReport(t *testing.T) {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }
+
+func auditOfChanges(t *testing.T, lines ...string) *audit.Report {
+	r := &audit.Report{Sound: true, FindingsByKind: make(map[audit.Kind]int)}
+	err := r.AddChanges(t.Context(), func(_ context.Context, w io.Writer) error {
+		_, err := io.WriteString(w, strings.Join(lines, "\n")+"\n")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestChangeWithUnknownOutcomeCountsAsUnanswered(t *testing.T) {
+	for status, want := range map[int]uint64{0: 1, 502: 1, 596: 1, 200: 0, 500: 0} {
+		r := auditOfChanges(t, chained(
+			`"kind":"call","at":"2026-12-23T09:01:00Z","id":"a","user":"root@pam","method":"PUT","path":"/cluster/options"`,
+			fmt.Sprint(`"kind":"result","at":"2026-12-23T09:02:01Z","id":"a","status":`, status),
+		)...)
+		if r.Changes.Unanswered != want {
+			t.Errorf("status %d: got %d unanswered, want %d", status, r.Changes.Unanswered, want)
+		}
+	}
+}

@@ -160,6 +160,13 @@ func (r *Report) WriteText(w io.Writer) error {
 	if r.Stopped != "" {
 		fmt.Fprintf(&b, "Reading stopped: %s\n", r.Stopped)
 	}
+	table(&b, "Findings", r.KindRows())
+	for i, f := range r.Findings {
+		fmt.Fprintf(&b, "\n  %d. %s  %s\n     expected  %s\n     found     %s\n", i+1, f.Kind, f.Where(), f.Expected, f.Found)
+	}
+	if n := r.Omitted(); n > 0 {
+		fmt.Fprintf(&b, "\n  and %d more\n", n)
+	}
 	table(&b, "Alarms on record", r.Alarms.Rows())
 	table(&b, "Changes of the policy", r.PolicyChanges.Rows())
 	table(&b, "Ops", r.OpRows())
@@ -168,13 +175,6 @@ func (r *Report) WriteText(w io.Writer) error {
 	table(&b, "Noted", r.NoteRows())
 	table(&b, "Changes that passed the gateway", r.ChangeRows(), r.ChangesOf.Sentences()...)
 	table(&b, "People accepted an older copy of the ledger. Later events are missing", r.RollbackRows())
-	table(&b, "Findings", r.KindRows())
-	for i, f := range r.Findings {
-		fmt.Fprintf(&b, "\n  %d. %s  %s\n     expected  %s\n     found     %s\n", i+1, f.Kind, f.Where(), f.Expected, f.Found)
-	}
-	if n := r.Omitted(); n > 0 {
-		fmt.Fprintf(&b, "\n  and %d more\n", n)
-	}
 	r.textInFlight(&b)
 	r.textToday(&b)
 	return writeForPeople(w, &b)

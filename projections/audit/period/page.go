@@ -58,7 +58,7 @@ func (r *Report) Write(o Origin, create func(name string) (io.Writer, error)) er
 var pageHTML string
 
 var pageTemplate = template.Must(template.New(PageFile).Funcs(template.FuncMap{
-	"when": when, "count": count, "list": list[string], "plain": notice.PlainTimes, "exact": notice.ExactTimes,
+	"text": text, "when": when, "count": count, "list": list[string], "plain": notice.PlainTimes, "exact": notice.ExactTimes,
 	"day":   func(t time.Time) string { return t.UTC().Format("2 Jan 2006") },
 	"clock": func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
 }).Parse(pageHTML))

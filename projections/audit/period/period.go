@@ -81,6 +81,7 @@ type Report struct {
 	Declined   []Note           // requests
 	Waiting    []Note           // guests and volumes, at the period's end
 	Freezes    []Note
+	Refusals   Refusals
 	Standing   []Note // orders, with their terms
 	// Changes lists the policy changes. Policy is the policy at the period's end; its Serial is 0 if there was none.
 	Changes []Change
@@ -182,6 +183,8 @@ func (p *replay) observe(e audit.Observed) {
 		p.requestEvent(rec)
 	case strings.HasPrefix(stream, standing.Register):
 		p.standingEvent(rec)
+	case strings.HasPrefix(stream, op.GateStream("")):
+		p.gateEvent(rec)
 	case rec.Type == client.TypeOrdered:
 		decoded(rec.Data, p.callOrdered)
 	case stream == gate.PolicyStream:

@@ -42,6 +42,7 @@ Give the order's id as lists show it. With a guest's whole name or VMID, the ans
 became of that guest, inside writ or outside, and then tells its story. Guests that had the same
 name or number have one story each. A running service tells the ten newest stories, and only the
 newest guest's operations are checked. --verify, --export and --store check the whole ledger.
+The newest 20 refused writs that named the VMID follow the stories.
 
 The exit code is 10 if something is wrong. With --json, it is 2 if a guest has several operations:
 the member candidates then lists them.`,
@@ -61,6 +62,8 @@ type whyAnswer struct {
 	Warning    string              `json:"warning,omitempty"`
 	Note       string              `json:"note,omitempty"` // what wasn't checked or told
 	Count      int                 `json:"count,omitzero"` // of the guests that match, unless the whole ledger was read
+
+	RefusedWrits audit.RefusedWrits `json:"refused_writs,omitzero"`
 
 	damaged  bool     // a finding concerns the guests
 	nameless []string // see [audit.GuestRecord.NamelessDestroys]
@@ -97,6 +100,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 		}
 		fmt.Fprintln(w)
 	}
+	refusedWritsText(w, s.RefusedWrits)
 	if s.Warning != "" {
 		console.PrintWarnings(w, []string{s.Warning})
 	}
@@ -144,6 +148,8 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 	switch s, err = a.whyGuest(cmd, f, given); {
 	case err != nil:
 		return s, err
+	case len(s.Guests) == 0 && len(s.RefusedWrits.Newest) > 0:
+		s.Note = strings.TrimSpace("No guest with this VMID has a story on record. " + s.Note)
 	case len(s.Guests) == 0:
 		return s, s.withHints(unknown)
 	case len(s.Candidates) == 1 && f.canReadTwice():
@@ -163,6 +169,9 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 func (s whyAnswer) withHints(unknown error) error {
 	if s.Warning != "" {
 		unknown = fmt.Errorf("%w; but %s", unknown, s.Warning)
+	}
+	if gap := s.RefusedWrits.Incomplete; gap != "" {
+		unknown = fmt.Errorf("%w. %s", unknown, strings.TrimSuffix(gap, "."))
 	}
 	if len(s.nameless) == 0 {
 		return unknown
@@ -209,8 +218,10 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 		return s, fmt.Errorf("%w. With --verify, the command reads the ledger itself", err)
 	case err != nil: // an older service, or a damaged ledger
 		return s, errNeedsAudit
+	case len(told.Guests) == 0 && len(told.RefusedWrits.Newest) > 0:
+		return whyAnswer{Note: "Only a whole audit proves that: add --verify.", RefusedWrits: told.RefusedWrits}, nil
 	case len(told.Guests) == 0:
-		return whyAnswer{Warning: "only a whole audit proves that: add --verify", nameless: told.Nameless}, nil
+		return whyAnswer{Warning: "only a whole audit proves that: add --verify", nameless: told.Nameless, RefusedWrits: told.RefusedWrits}, nil
 	}
 	excerpt, err := audit.ReadExcerpt(ctx, strings.NewReader(told.Excerpt))
 	if err != nil {
@@ -220,7 +231,7 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 	if err != nil || !report.Sound {
 		return s, cmp.Or(err, errNeedsAudit)
 	}
-	s = whyAnswer{Candidates: told.Candidates, Count: told.Count}
+	s = whyAnswer{Candidates: told.Candidates, Count: told.Count, RefusedWrits: told.RefusedWrits}
 	for i := range told.Guests {
 		s.Guests = append(s.Guests, &told.Guests[i])
 	}
@@ -264,8 +275,13 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	}
 	record, m := audit.NewGuestSearch(guest), a.NewProgressMeter("checked")
 	defer m.End()
+	refusals := refusalSearch{byVMID: make(map[int]audit.RefusedWrits)}
 	report, err := audit.Verify(cmd.Context(), src.source, audit.Options{
-		Observe: record.Observe, Progress: func(p audit.Progress) { m.Show(console.Progress(p)) },
+		Observe: func(e audit.Observed) {
+			record.Observe(e)
+			refusals.observe(e)
+		},
+		Progress: func(p audit.Progress) { m.Show(console.Progress(p)) },
 	})
 	if err != nil {
 		return s, err
@@ -275,6 +291,7 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	}
 	s.Guests, s.nameless = record.Stories(), record.NamelessDestroys()
 	s.Candidates = audit.CandidatesIn(s.Guests)
+	s.RefusedWrits = refusals.newestOf(audit.VMIDsOf(guest, s.Guests))
 	if !report.Sound {
 		s.Warning = "the record is NOT SOUND, so this answer may be wrong or incomplete. To list the findings, run writ audit verify"
 		s.damaged = s.damaged || slices.ContainsFunc(report.Findings, s.isAffectedBy)
