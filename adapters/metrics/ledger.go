@@ -33,7 +33,7 @@ func (s *store) Append(
 	if err == nil {
 		s.m.newest.advance(appended{stream, done.Position, ended})
 		for _, e := range events {
-			s.m.count(e.Type, e.Data)
+			s.count(ctx, e.Type, e.Data)
 		}
 	}
 	return done, err
@@ -53,7 +53,8 @@ func outcome(err error) string {
 }
 
 // count counts a recorded event. Events that can't be decoded are skipped.
-func (m *Metrics) count(typ string, data []byte) {
+func (s *store) count(ctx context.Context, typ string, data []byte) {
+	m := s.m
 	switch typ {
 	case op.TypeRefused:
 		var r op.Refused
@@ -89,10 +90,13 @@ func (m *Metrics) count(typ string, data []byte) {
 	switch e := e.(type) {
 	case *op.Started:
 		m.started.WithLabelValues(class).Inc()
+		m.claims.Store(e.OpID, e.At)
 	case *op.Succeeded:
 		m.ended.WithLabelValues(class, "succeeded", "", string(op.EffectDone)).Inc()
+		s.timeAttempt(ctx, e.Header, "succeeded")
 	case *op.Failed:
 		m.ended.WithLabelValues(class, "failed", string(e.Kind), string(e.Effect)).Inc()
+		s.timeAttempt(ctx, e.Header, "failed")
 	case *op.Voided:
 		m.ended.WithLabelValues(class, "voided", "", "").Inc()
 	}

@@ -13,6 +13,7 @@ package metrics
 import (
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,6 +41,8 @@ type Metrics struct {
 	bypassed  prometheus.Counter
 	appends   *prometheus.HistogramVec
 	newest    newest
+	attempts  *prometheus.HistogramVec
+	claims    sync.Map // when each attempt in flight began, by its id
 
 	hostCalls  *prometheus.HistogramVec
 	hostErrors *prometheus.CounterVec
@@ -69,6 +72,9 @@ func New(version string, now func() time.Time) *Metrics {
 	m.ended = counter("writ_ops_ended_total",
 		"Attempts that this process ended, by result (succeeded, failed or voided), "+
 			"kind of failure and effect on the host.", "class", "result", "kind", "effect")
+	m.attempts = histogram("writ_attempt_seconds",
+		"Duration of the attempts that this process ended, from the claim to the end on record. outcome: succeeded, failed.",
+		attemptBuckets, "class", "outcome")
 	m.refusals = counter(
 		"writ_refusals_total",
 		"Submissions that the gate refused, including those that were not recorded individually.", "reason",

@@ -49,6 +49,8 @@ type Sources struct {
 	HostUsers func() (size, most, tokens int, known bool)
 	// Syncs returns the histogram of fsyncs of the ledger's log: count, buckets and sum in seconds; nil if unknown.
 	Syncs func() (count uint64, within map[float64]uint64, sum float64)
+	// Newest returns the ledger's newest position. Without it, only the appends of this process count.
+	Newest func(ctx context.Context) (eventstore.Position, error)
 	// Views returns the progress of each view, by name.
 	Views map[string]func() projections.Lag
 	// ViewFilters has the streams that each view reads. The default is those of ops.
@@ -95,7 +97,7 @@ var (
 		"The longest time that an op with an unknown outcome has spent in its current state.",
 	)
 	descHalted   = desc("writ_launching_halted", "ALARM: 1 if launching is halted until an operator intervenes.")
-	descPosition = desc("writ_ledger_position", "Position of the newest op event that this process has recorded; 0 before the first.")
+	descPosition = desc("writ_ledger_position", "The ledger's newest position. Absent while the ledger doesn't answer.")
 	descFree     = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
 	descTotal    = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
 	descKept     = desc("writ_ledger_disk_kept_bytes",
@@ -136,7 +138,9 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 	gauge(descHalted, boolean(s.Engine.Suspended() != nil))
 	s.collectQueue(now, gauge)
 	s.collectUndecided(now, gauge)
-	gauge(descPosition, float64(s.m.newest.in(projections.OpStreams()).position))
+	if newest, err := s.ledgerPosition(); err == nil {
+		gauge(descPosition, float64(newest))
+	}
 	if s.DiskSpace != nil {
 		if free, total, err := s.DiskSpace(); err == nil {
 			gauge(descFree, float64(free))
@@ -181,6 +185,19 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 		}
 		gauge(descViewLag, behind.Seconds(), name)
 	}
+}
+
+// positionTime is short, because a scrape must still succeed while the ledger is down.
+const positionTime = time.Second
+
+func (s *state) ledgerPosition() (eventstore.Position, error) {
+	if s.Newest == nil {
+		return s.m.newest.in(projections.OpStreams()).position, nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), positionTime)
+	defer cancel()
+	return s.Newest(ctx)
 }
 
 // collectQueue omits its metrics if the view can't be read, because a missing value is better than a wrong one.

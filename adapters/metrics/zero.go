@@ -25,6 +25,8 @@ func (m *Metrics) startAtZero() {
 	for _, c := range op.Classes() {
 		class := string(c)
 		m.started.WithLabelValues(class)
+		m.attempts.WithLabelValues(class, "succeeded")
+		m.attempts.WithLabelValues(class, "failed")
 		m.ended.WithLabelValues(class, "succeeded", "", string(op.EffectDone))
 		m.ended.WithLabelValues(class, "voided", "", "")
 		for kind, effects := range failures {

@@ -33,7 +33,7 @@ func (m metricSources) register() {
 	s.metrics.Watch(metrics.Sources{
 		Engine: s.Engine, Queue: s.views.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, DiskSpace: room, Kept: kept, Syncs: syncs,
 		HostUsers: s.userConfig.lastSize, Views: views, ViewFilters: filters, Attention: s.attentionWithoutHost,
-		OpenRequests: s.Desk.ListOpen, Bin: m.bin, Certificates: m.certificates,
+		OpenRequests: s.Desk.ListOpen, Bin: m.bin, Certificates: m.certificates, Newest: s.Store.Newest,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
 }
