@@ -16,7 +16,7 @@ const taskLogTimeout = 15 * time.Second
 // A TaskLog is the log of a task on the host.
 type TaskLog struct {
 	UPID  string   `json:"upid" doc:"The task of the newest attempt."`
-	Lines []string `json:"lines" nullable:"false" doc:"The first 5,000 lines, as Proxmox VE returns them."`
+	Lines []string `json:"lines" nullable:"false" doc:"The first 5,000 lines and the last one, as Proxmox VE returns them. A line in parentheses counts those in between."`
 }
 
 type taskLogOutput struct{ Body TaskLog }

@@ -167,7 +167,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 				return request.ReadTarget(ctx, s.Host, in)
 			},
 			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.of(storyview.View{})),
-			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLog, Warnings: h.requesterWarnings,
+			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLogWithEnd, Warnings: h.requesterWarnings,
 			ReadGuest: s.Host.ReadGuest, Refusals: refusalview.Reader(s.views.of(refusalview.View{})),
 		},
 		Record: record.Config{
