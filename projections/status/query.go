@@ -35,6 +35,8 @@ type Query struct {
 	Node   string // the op's node, or the one that its request went to
 	Signer string // a person's name in the policy
 	OpID   string // of any of the op's attempts
+	// EverFailed selects ops with a failed attempt, whatever became of them.
+	EverFailed bool
 
 	Name string // of the guest, regardless of case
 	ID   string // the beginning of the nonce
@@ -315,6 +317,7 @@ func (q *Query) matchesButPerson(o *Op) bool {
 	switch {
 	case len(q.States) > 0 && !slices.Contains(q.States, o.State),
 		len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, o.Outcome),
+		q.EverFailed && !o.everFailed(),
 		q.Class != "" && o.Class != q.Class,
 		q.VMID != 0 && !onGuest,
 		q.Name != "" && !strings.EqualFold(o.Name, q.Name) && !q.hasOrder(o.Nonce),
@@ -329,6 +332,9 @@ func (q *Query) matchesButPerson(o *Op) bool {
 }
 
 func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), minIDSearch)])] }
+
+// everFailed needs no history: only a failure leads to another attempt, and a void keeps the kind of the failure before it.
+func (o *Op) everFailed() bool { return o.Attempt > 1 || o.Kind != "" }
 
 // people returns who signed, requested or withdrew the op.
 func (o *Op) people() []string {

@@ -168,7 +168,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	if !ours || len(from) != len(lists) {
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
-	filtersByAttempt := len(q.States) > 0 || q.OpID != ""
+	filtersByAttempt := len(q.States) > 0 || q.OpID != "" || q.EverFailed
 	filtersByWrit := q.Class != "" || q.Identity != "" || q.ID != ""
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
 	noDecisions := onlyOps || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0

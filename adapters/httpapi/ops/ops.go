@@ -43,6 +43,7 @@ type Op struct {
 	Effect      string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What a failed attempt did to the host."`
 	LeftBehind  []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
 	Corrupt     string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
+	Attempts    []Attempt `json:"attempts,omitempty" nullable:"false" doc:"The newest 500 attempts, in order."`
 	Events      []Event   `json:"events" doc:"What happened, in order." nullable:"false"`
 	Omitted     int       `json:"events_omitted,omitzero" doc:"How many older events are not shown."`
 
@@ -76,6 +77,8 @@ type Applied struct {
 	OpID       string    `json:"op_id,omitempty"`
 	Since      time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
+
+	PayloadSHA256 string `json:"payload_sha256,omitempty" doc:"The digest of the document that this answer is about. Another document can have the same nonce, so compare it with yours. Omitted if none is on record."`
 }
 
 type (
@@ -115,10 +118,15 @@ func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOut
 	if err != nil {
 		return nil, a.Fault(ctx, "read an op", err)
 	}
-	return &appliedOutput{Body: Applied{
+
+	out := &appliedOutput{Body: Applied{
 		NonceShort: n.Short(), Applied: o.Applied(), Spent: o.Spent(), State: stateName(o.State), OpID: o.OpID, Since: o.Since.UTC(),
 		LeftBehind: job.AnswerFor(&o).LeftBehind,
-	}}, nil
+	}}
+	if o.Pinned {
+		out.Body.PayloadSHA256 = o.Payload.String()
+	}
+	return out, nil
 }
 
 func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error) {
@@ -144,6 +152,8 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 		if body.Corrupt == "" {
 			if err := o.Apply(journal.RecordOf(rec)); err != nil {
 				body.Corrupt = err.Error()
+			} else {
+				body.noteAttempt(&o, rec.Type)
 			}
 		}
 		if len(body.Events) == maxEvents {

@@ -57,7 +57,8 @@ type Filter struct {
 	From     string   `query:"from" maxLength:"64" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
 	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
 
-	KeepsOnce bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
+	EverFailed bool `query:"ever_failed" doc:"Only operations with a failed attempt, even if a later one succeeded."`
+	KeepsOnce  bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
 
 	unfollowed error // why the filter by name doesn't follow renames
 }
@@ -183,7 +184,7 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 		Person: strings.TrimSpace(in.Person), Search: strings.TrimSpace(in.Search),
 		// Recorded names have no surrounding spaces, but pasted names often do.
 		Node: strings.TrimSpace(in.Node), Signer: strings.TrimSpace(in.Signer), OpID: strings.TrimSpace(in.OpID),
-		KeepsOnce: in.KeepsOnce,
+		KeepsOnce: in.KeepsOnce, EverFailed: in.EverFailed,
 	}
 	for _, o := range in.Outcome {
 		q.Outcomes = append(q.Outcomes, status.Outcome(o))

@@ -99,6 +99,7 @@ func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse
 		}
 	}
 	for i, prefix := range in.Streams {
+		prefix = strings.TrimSuffix(prefix, "…") // as writ prints a name with a nonce
 		if err := checkPrefix(prefix); err != nil {
 			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i), err)
 		}

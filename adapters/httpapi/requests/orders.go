@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -33,6 +34,8 @@ type Finder interface {
 type Order struct {
 	request.Status
 	Version string `json:"version" doc:"Changes with the status. Pass it as seen to wait for the next change."`
+
+	PayloadSHA256 string `json:"payload_sha256,omitempty" doc:"The digest of the document that this answer is about. Another document can have the same nonce, so compare it with yours. Omitted if none is on record."`
 }
 
 // A PolicyPreview says what a policy would do to the waiting orders.
@@ -109,7 +112,30 @@ func (a *ordersAPI) getOrder(ctx context.Context, in *orderInput) (*orderOutput,
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
-	return &orderOutput{Body: Order{Status: s, Version: s.Version()}}, nil
+
+	// After the status: an op pins its document before it can succeed, so a success never comes with another document's digest.
+	digest, err := a.documentDigest(ctx, s.Nonce)
+	if err != nil {
+		return nil, a.Fault(ctx, "read an order's document", err)
+	}
+	return &orderOutput{Body: Order{Status: s, Version: s.Version(), PayloadSHA256: digest}}, nil
+}
+
+// documentDigest returns "" if no document is on record. As in the status, the op takes precedence over the request.
+func (a *ordersAPI) documentDigest(ctx context.Context, n op.Nonce) (string, error) {
+	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
+	if err != nil {
+		return "", err
+	}
+	if o.Pinned {
+		return o.Payload.String(), nil
+	}
+
+	h, err := request.Load(ctx, a.Ledger, n)
+	if err != nil || h.Made == nil {
+		return "", err
+	}
+	return h.Made.DocumentSHA256.String(), nil
 }
 
 // find returns the one order with an id that the caller may see.

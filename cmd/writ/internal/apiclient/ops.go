@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,8 +69,14 @@ func (c *Client) FindNonce(ctx context.Context, given string) (op.Nonce, error) 
 	})
 }
 
-// BareID returns an id without the spaces and punctuation that people copy along with it.
-func BareID(given string) string { return strings.TrimRight(strings.TrimSpace(given), "….,:") }
+// streamName matches the name of a stream with an id, whole or as writ shortens it. A guest called op-20261123 doesn't match.
+var streamName = regexp.MustCompile(`^(?:op|request|standing|settling|delay|obstacles)-([0-9a-f]{32,}|[0-9a-f]{8,}…)[.,:]*$`)
+
+// BareID returns an id without the spaces, the punctuation and the stream's prefix that people copy along with it.
+func BareID(given string) string {
+	given = streamName.ReplaceAllString(strings.TrimSpace(given), "$1")
+	return strings.TrimRight(given, "….,:")
+}
 
 // AttemptText names an attempt. People only need their order's id, so only output for scripts has the attempt's own.
 func AttemptText(w io.Writer, opID string, attempt int) string {

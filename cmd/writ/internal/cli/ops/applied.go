@@ -31,7 +31,7 @@ With an id or a writ file, it answers whether that one was applied. Its exit cod
   0  it was applied
   1  the service can't be reached, or no order has that short id
   3  not yet: it is in flight, or its outcome is unknown
-  5  it was not applied
+  5  it was not applied, or the file's nonce belongs to another document
   7  it has failed, and may have had an effect`,
 		Example: `  writ applied
   writ applied 6f1c9a0e
@@ -89,16 +89,18 @@ func checkAppliedArgs(cmd *cobra.Command, args []string) error {
 // showApplied answers for one nonce. The service reads the op's own stream for that, so the answer is current.
 func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string) error {
 	id := apiclient.BareID(given)
-	if !apiclient.IsID(given) {
-		_, writ, err := writfile.ReadWrit(given)
-		if err != nil {
-			return console.Usagef("%q is neither an id nor a writ file: %v. For a guest, use --guest", given, err)
-		}
+	_, writ, err := writfile.ReadWrit(given) // first, because a file may be named after its nonce
+	if err == nil {
 		id = string(writ.Nonce())
+	} else if !apiclient.IsID(given) {
+		return console.Usagef("%q is neither an id nor a writ file: %v. For a guest, use --guest", given, err)
 	}
 
 	var answer ops.Applied
 	if err := c.Get(ctx, "/v1/applied/"+id, &answer); err != nil {
+		return err
+	}
+	if err := writfile.CheckSameDocument(a.Console, writ, answer.PayloadSHA256, answer.Applied); err != nil {
 		return err
 	}
 

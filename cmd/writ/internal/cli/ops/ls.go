@@ -21,7 +21,7 @@ import (
 
 // listFlags are the filters of ops ls. The service applies them: see ops.Filter and status.Query.
 type listFlags struct {
-	all                                    bool
+	all, everFailed                        bool
 	states                                 []string
 	class, node, signer, opID, from, until string
 	vmid, limit                            int
@@ -48,6 +48,7 @@ it, but not filters by class, guest, node or signer.`,
 		Example: `  writ ops ls
   writ ops ls --all --limit 20
   writ ops ls --state failed,corrupt --from 2026-11-01T00:00:00Z
+  writ ops ls --ever-failed --node pve1 --from 7d
   writ ops ls --guest web-3`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -75,6 +76,7 @@ it, but not filters by class, guest, node or signer.`,
 			if err != nil {
 				return err
 			}
+			l.printNotes(a.Err)
 			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			a.warnOfUntil(l.until, query, func(q url.Values) bool {
 				more, _ := c.Ops(cmd.Context(), q) // the list itself is right without the warning
@@ -87,6 +89,7 @@ it, but not filters by class, guest, node or signer.`,
 	fl := cmd.Flags()
 	fl.BoolVar(&l.all, "all", false, "all ops, not just those in flight")
 	fl.StringSliceVar(&l.states, "state", nil, "ops in one of these states: "+strings.Join(listStates, ", "))
+	fl.BoolVar(&l.everFailed, "ever-failed", false, "ops with a failed attempt, even if a later one succeeded")
 	fl.StringVar(&l.class, "class", "", "ops of this class, such as guest-destroy")
 	fl.StringVar(&l.guest, "guest", "", "ops on the guest with this name or VMID")
 	fl.IntVar(&l.vmid, "vmid", 0, "ops on the guest with this VMID")
@@ -122,7 +125,10 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	set("class", l.class)
 	set("node", l.node)
 	set("signer", l.signer)
-	set("op_id", l.opID)
+	set("op_id", cmp.Or(apiclient.BareID(l.opID), l.opID))
+	if l.everFailed {
+		q.Set("ever_failed", "true")
+	}
 	if l.vmid != 0 {
 		q.Set("vmid", strconv.Itoa(l.vmid))
 	}
@@ -145,6 +151,19 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	set("cursor", l.cursor)
 	set("at_least", l.atLeast)
 	return q, nil
+}
+
+// printNotes points to what people may expect of a filter, but won't find with it.
+func (l *listFlags) printNotes(w io.Writer) {
+	if slices.Contains(l.states, "failed") && !l.everFailed {
+		fmt.Fprintln(w, "Note: a retry hides the failure before it. To find those ops too, use --ever-failed in place of --state.")
+	}
+	if slices.Contains(l.states, "refused") {
+		fmt.Fprintln(w, "Note: a writ that is refused on submission never becomes an op. To list those, run writ refusals")
+	}
+	if l.opID != "" && !apiclient.IsOpID(apiclient.BareID(l.opID)) {
+		fmt.Fprintf(w, "Note: --op-id takes all %d digits of an attempt's id. For any other id, run writ ops show ID\n", op.OpIDDigits)
+	}
 }
 
 func checkWords(flag string, given, known []string) error {

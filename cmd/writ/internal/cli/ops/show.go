@@ -28,7 +28,8 @@ writ submit or writ inspect has printed.`,
 		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
 			nonce, err := c.FindNonce(ctx, args[0])
 			if errors.Is(err, apiclient.ErrUnknownID) {
-				return fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s", err, args[0])
+				return fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s. "+
+					"If its writ was refused, see writ refusals", err, args[0])
 			}
 			if err != nil {
 				return err
@@ -71,6 +72,14 @@ func opText(w io.Writer, o ops.Op) {
 	row("CORRUPT", o.Corrupt)
 	_ = t.Flush()
 	fmt.Fprintln(w)
+
+	for _, a := range o.Attempts {
+		fmt.Fprintf(w, "Attempt %d %s.\n", a.Attempt, attemptText(a))
+	}
+	if len(o.Attempts) > 0 {
+		fmt.Fprintln(w)
+	}
+
 	t = console.NewTable(w)
 	fmt.Fprintln(t, "#\tAT\tEVENT\tWHAT")
 	if o.Omitted > 0 {
@@ -81,4 +90,11 @@ func opText(w io.Writer, o ops.Op) {
 			console.OneLine(console.Plain(describeEvent(e.Type, e.Data))))
 	}
 	_ = t.Flush()
+}
+
+func attemptText(a ops.Attempt) string {
+	if a.Ended.IsZero() {
+		return "has been in flight since " + console.ExactTime(a.Began)
+	}
+	return a.Outcome + " after " + durationText(a.Ended.Sub(a.Began))
 }
