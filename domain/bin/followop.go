@@ -18,6 +18,9 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 		return Step{At: now.Add(soon)}, true
 	case VoidedByKeep(o):
 		return record(keepInVoid(o.Voided)), true
+	case l.Keep != nil && o.FenceStands() && !g.InBin():
+		// A void would leave the fence's protection for good. In the recycle bin, the protection goes with the marks.
+		return Step{Why: "it is kept once the protection against a late request is removed", At: now.Add(soon)}, true
 	case l.Keep != nil && o.State != op.StateSucceeded:
 		return record(l.Keep), true
 	case succeeded && destroying:

@@ -33,6 +33,10 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), c.Nonce)
 		return job.OpRead{Op: o, Err: err}
 
+	case job.ReadLateNoes:
+		noes, err := journal.LoadLateNoes(ctx, e.cfg.Store, c.Nonce)
+		return job.LateNoesRead{Noes: noes, Err: err}
+
 	case job.ReadPolicy:
 		if l.job.Claimed() {
 			l.beginSecondLook()

@@ -97,6 +97,7 @@ func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answe
 	l := newLiveJob(job.New(e.cfg.Identity, e.cfg.Timing, e.cfg.Random, sub))
 	l.job.Resumable = e.cfg.Pending != nil
 	l.job.MayWait = e.cfg.Waits != nil
+	l.job.ReadsLateNoes = true
 
 	begun := e.beginJob()
 	if !begun {

@@ -202,8 +202,9 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *permit, s *scan, que
 	}
 
 	if !o.State.InFlight() {
-		// The op has ended, but its fence may have to be lifted.
+		// The op has ended, but it may have to be voided, or its fence lifted.
 		r.unpark(&o)
+		r.engine.applyLateNo(t.Context(), o)
 		if !r.mayLift(t, &o) {
 			return nil
 		}

@@ -170,6 +170,8 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 		r.mu.Lock()
 		r.noteFenceLocked(&after) // before its target is free
 		r.mu.Unlock()
+
+		r.engine.applyLateNo(ctx, after)
 		return job.AnswerFor(&after)
 	case journal.AppendLost:
 		a := job.AnswerFor(&o)

@@ -59,6 +59,9 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 		if f, ok := cmd.(job.Finish); ok {
 			l.answer = f.Answer
 			e.logEnd(l)
+			if l.job.Committed() {
+				e.applyLateNo(e.running, l.job.Op())
+			}
 			return
 		}
 

@@ -84,7 +84,10 @@ func (s State) InFlight() bool {
 	return s == StateStarted || s == StateLaunching || s == StateTaskRunning
 }
 
-// CanBeStopped reports whether a no still works: until the op is announced, and again after it has failed without effect.
+// IsAnnounced reports whether an attempt's call may be on its way, or at work. A no is then recorded as a [LateNo].
+func (s State) IsAnnounced() bool { return s == StateLaunching || s == StateTaskRunning }
+
+// CanBeStopped reports whether a no works at once: until the op is announced, and again after it has failed without effect.
 func (s State) CanBeStopped() bool {
 	return s == Absent || s == StateStarted || s == StateFailedClean
 }

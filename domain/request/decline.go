@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -10,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// People can say no to any order that can still run, with or without a request: op.State.CanBeStopped has the rule. The no is always
-// the void of the order's nonce, so it doesn't need the host, and no later step can get past it.
+// People can say no to any order that can still run, with or without a request. The no is the void of the order's nonce, so it doesn't
+// need the host, and no later step can get past it. While an attempt is announced, the engine records it as an op.LateNo.
 
 // lockNonce orders the void of a call and the recording of its request. Audits reject a request that follows its own void.
 func (d *Desk) lockNonce(ctx context.Context, n op.Nonce) (unlock func(), _ error) {
@@ -78,18 +79,8 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 		return Request{}, refused(reasonScopeMissing, "", "only approvers and tokens with the scope void can decline this")
 	}
 
-	switch a := d.Void(ctx, n, by.Name, reason); a.Outcome { //nolint:exhaustive // the others mean that it was announced
-	case job.Voided:
-	case job.Unavailable, job.Corrupt:
-		return Request{}, &UnavailableError{Why: a.Detail, Damaged: a.Outcome == job.Corrupt, Lasting: a.Lasting}
-	case job.Conflict:
-		return Request{}, refused(reasonNotOpen, "", "%s", a.Detail)
-	default:
-		return Request{}, refused(reasonRunning, "", "too late: %s %s has begun%s", s.Class, n.Short(), adviceIfUnsettled(a.State))
-	}
-
-	if later := d.laterDestroy(ctx, s); later != "" {
-		return Request{}, refused(reasonNotOpen, "", "too late: this order can't run again, but order %s has destroyed its guest", later.Short())
+	if a := d.voidOne(ctx, n, by.Name, reason); a.Outcome != job.Voided {
+		return Request{}, refusalOfVoid(a, fmt.Sprintf("%s %s has begun", s.Class, n.Short()))
 	}
 
 	s, err = d.Status(ctx, by, n)
@@ -99,16 +90,15 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 	}, err
 }
 
-// laterDestroy returns the op that has destroyed an order's guest since its attempt failed; empty if none is known. Under a standing
-// order, a tool's retry is such an op. People must not read that their no came in time then.
-func (d *Desk) laterDestroy(ctx context.Context, order Status) op.Nonce {
-	if !order.IsOver() {
-		return ""
+// refusalOfVoid returns the error for a void that hasn't succeeded. If it came too late, begun says why.
+func refusalOfVoid(a job.Answer, begun string) error {
+	switch {
+	case a.Outcome == job.Unavailable, a.Outcome == job.Corrupt:
+		return &UnavailableError{Why: a.Detail, Damaged: a.Outcome == job.Corrupt, Lasting: a.Lasting}
+	case a.Outcome == job.Conflict:
+		return refused(reasonNotOpen, "", "%s", a.Detail)
+	case a.NoFurtherAttempt:
+		return refused(reasonRunning, "", "too late: %s. %s", begun, op.NoFurtherAttempt)
 	}
-
-	o, err := d.loadOp(ctx, order.Nonce)
-	if err != nil || o.Failed == nil {
-		return ""
-	}
-	return d.opThatDestroyedGuest(ctx, order.Target, o.Failed.At)
+	return refused(reasonRunning, "", "too late: %s", begun)
 }

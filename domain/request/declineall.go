@@ -42,7 +42,7 @@ func (s *sweep) run(ctx context.Context) {
 	}
 	s.declineEach(ctx, attempted)
 
-	if len(attempted) > 0 { // a tool may have repeated its call as a new order before the void
+	if len(attempted) > 0 || s.declined.Nonce != "" { // a tool may have repeated its call as a new order before the void
 		s.declineOpen(ctx)
 	}
 }
@@ -91,13 +91,30 @@ func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 		return nil
 	}
 
-	declined, err := s.desk.Withdraw(ctx, s.by, n, s.reason)
-	no, isRefused := errors.AsType[*RefusedError](err)
+	declined, err := s.desk.withdrawOne(ctx, s.by, n, s.reason)
 	switch {
-	case err == nil:
-		s.declined = declined
-	case isRefused && no.Reason == reasonNotOpen && s.desk.laterDestroy(ctx, order) != "":
+	case isForbidden(err) && s.desk.hasExpiredSinceFailure(ctx, n):
+		return nil
+	case err != nil:
+		return err
+	case order.IsOver() && s.desk.laterDestroy(ctx, n) != "":
 		return nil // it is void, and the keep may be about the VMID's next guest
 	}
-	return err
+
+	if s.declined.Status == nil || s.declined.Status.Remedy == "" { // people must read of a protection that a void has left
+		s.declined = declined
+	}
+	return nil
+}
+
+// isForbidden reports whether a caller may not decline an order, or not even see it.
+func isForbidden(err error) bool {
+	no, isRefused := errors.AsType[*RefusedError](err)
+	return errors.Is(err, ErrNotFound) || (isRefused && no.Reason == reasonScopeMissing)
+}
+
+// hasExpiredSinceFailure reports whether the record proves that a failed order can't be repeated any more.
+func (d *Desk) hasExpiredSinceFailure(ctx context.Context, n op.Nonce) bool {
+	in, err := d.loader().Load(ctx, n)
+	return err == nil && hasPassed(in.RepeatableUntil(), d.cfg.Clock.Now())
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -162,7 +163,7 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 			return o, nil, err
 		}
 		// Afterwards the op is on record: void, or begun meanwhile.
-		if err := d.void(ctx, n, no.by, no.why); err != nil {
+		if err := d.void(engine.AsOwnVoid(ctx), n, no.by, no.why); err != nil {
 			return o, nil, err
 		}
 	}

@@ -101,7 +101,21 @@ func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest o
 }
 
 // Void is the engine's Void. If the nonce belongs to a request, it also voids that request's shutdown, and keeps a guest that waits.
+// It voids a tool's repeats of the order, too. If that comes too late, the answer is about the repeat.
 func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	a := d.voidOne(ctx, n, by, reason)
+	if a.Outcome != job.Voided {
+		return a
+	}
+
+	if unstopped := d.voidRepeats(ctx, n, by, reason); unstopped != nil {
+		return *unstopped
+	}
+	return a
+}
+
+// voidOne is Void without the order's repeats.
+func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	unlock, err := d.lockNonce(ctx, n)
 	if err != nil {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error()}
@@ -167,7 +181,7 @@ func (d *Desk) keepAfterVoid(ctx context.Context, h History, by, reason string) 
 	if !keeps && !mayBeLacking {
 		return d.confirmKept(ctx, h)
 	}
-	_, err = d.Withdraw(ctx, Caller{Name: by, Voids: true}, h.Made.Nonce, reason)
+	_, err = d.withdrawOne(ctx, Caller{Name: by, Voids: true}, h.Made.Nonce, cmp.Or(reason, NoReason))
 	return err
 }
 

@@ -81,7 +81,7 @@ type Status struct {
 	WaitingSince time.Time `json:"waiting_since,omitzero" doc:"Since when the order has needed what waits_for names."`
 	OverdueAt    time.Time `json:"overdue_at,omitzero" doc:"When this wait needs attention. Omitted if it may last, like the wait for the day, an approval or an unfreeze."`
 	RetryAt      time.Time `json:"retry_at,omitzero" doc:"When the leader checks again at the latest whether an obstacle is gone."`
-	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that."`
+	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that. If its void has left the guest protected, it says so."`
 
 	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
 	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`
@@ -101,10 +101,24 @@ type Status struct {
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
 	Why        string    `json:"why,omitempty" doc:"Why the order has ended or hasn't run, for people."`
 
+	LateNo *LateNo `json:"late_no,omitempty" doc:"The first no that came too late to stop an attempt. No other attempt follows."`
+
 	Guest      bin.State `json:"guest,omitempty" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"The state of the wait to which the order belongs, even under a newer order."`
 	RecycledAt time.Time `json:"recycled_at,omitzero" doc:"When the guest entered the recycle bin."`
 	KeptBy     string    `json:"kept_by,omitempty" doc:"The caller whose keep ended that wait."`
 	Damage     *Damage   `json:"damage,omitempty" doc:"Set if a destroy of the guest was half done, by this order or another of its wait."`
+}
+
+// A LateNo is what a status shows of an [op.LateNo].
+type LateNo struct {
+	By     string    `json:"by" doc:"The caller."`
+	Reason string    `json:"reason"`
+	At     time.Time `json:"at"`
+}
+
+// String describes the no for people.
+func (no LateNo) String() string {
+	return cmp.Or(no.By, "a caller") + " said no while it was running, so it won't be tried again: " + no.Reason
 }
 
 // Word returns the status in one word: its outcome, or else its phase.

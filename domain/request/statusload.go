@@ -18,11 +18,12 @@ import (
 
 // Streams are the folded streams that describe one order. A stream that doesn't exist has its zero value.
 type Streams struct {
-	Call    *client.Order // at the gateway; it only matters until there is a request or an op
-	Delays  client.Delays // of that call
-	Request History
-	Writ    *signedop.Unverified // of the request, with its signatures; otherwise the op's, or nil
-	Op      op.Op
+	Call     *client.Order // at the gateway; it only matters until there is a request or an op
+	Delays   client.Delays // of that call
+	Request  History
+	Writ     *signedop.Unverified // of the request, with its signatures; otherwise the op's, or nil
+	Op       op.Op
+	LateNoes []op.LateNo // oldest first
 
 	Guest  bin.Guest // the target's stream as it is now, if the request makes it wait
 	Wait   bin.Guest // the same stream as of the wait to which the order belongs: see bin.Guest.WaitOf
@@ -95,6 +96,11 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 	// An op's end is recorded before the ends of its request and its guest's wait, so the op is read last. Otherwise a guest that
 	// the op has just destroyed would seem to have vanished.
 	in.Op = loadOp(n)
+	if in.Op.MayHaveLateNo() {
+		noes, err := journal.LoadLateNoes(ctx, l.Store, n)
+		in.LateNoes = noes
+		errs = append(errs, err)
+	}
 	for _, other := range append(slices.Clip(in.Wait.Replaced), in.Wait.Request) {
 		if other != n && other != "" {
 			in.Others = append(in.Others, loadOp(other))

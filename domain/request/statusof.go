@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // StatusOf returns the status of an order. It is pure, and testdata/statuses.txt has examples.
@@ -21,6 +22,7 @@ import (
 func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	s := in.subject()
 	in.addWait(&s)
+	in.addNo(&s)
 	switch o := &in.Op; {
 	case o.State.InFlight():
 		in.addRun(&s)
@@ -32,6 +34,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 		}
 	case in.hasFailed():
 		in.addFailure(&s)
+		s.dropRepeatWarning(in.RepeatableUntil(), now)
 	case in.endByWait(&s), in.endByRecord(&s):
 	case in.Request.State == "":
 		in.addPreparation(&s)
@@ -70,7 +73,10 @@ func (in *Streams) addFailure(s *Status) {
 		s.Why = bin.HiddenKeep
 	}
 
-	if !s.canBeRepeated() || s.Class.About().SubmittedByCaller { // such a call needs a new approval
+	if !s.canBeRepeated() || s.LateNo != nil {
+		return
+	}
+	if s.Class.About().SubmittedByCaller { // such a call needs a new approval
 		return
 	}
 	stop := fmt.Sprintf("To stop that, run writ decline %.8s", string(s.Nonce))
@@ -78,6 +84,40 @@ func (in *Streams) addFailure(s *Status) {
 		s.Remedy = "If its caller repeats it, it can run again under the standing order. " + stop
 	} else if doc, signed := in.document(); signed {
 		s.Remedy = "If it is repeated before " + doc.ExpiresAt.UTC().Format(time.RFC3339) + ", it can run again without a new approval. " + stop
+	}
+}
+
+// RepeatableUntil returns the expiry of an op that has failed without effect. It is zero for other ops, and under a standing order, where
+// each repeat has a new document.
+func (in *Streams) RepeatableUntil() time.Time {
+	if o := &in.Op; o.State != op.StateFailedClean || o.Started == nil || o.Started.Standing != nil {
+		return time.Time{}
+	}
+
+	doc, _ := in.document()
+	return doc.ExpiresAt
+}
+
+// dropRepeatWarning removes the warning of addFailure once the order has expired.
+func (s *Status) dropRepeatWarning(repeatableUntil, now time.Time) {
+	if hasPassed(repeatableUntil, now) {
+		s.Remedy = ""
+	}
+}
+
+func hasPassed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
+
+// addNo adds a late no, and the protection that a void has left on the guest. In the recycle bin, that goes with the marks.
+func (in *Streams) addNo(s *Status) {
+	if len(in.LateNoes) > 0 {
+		first := in.LateNoes[0]
+		s.LateNo = &LateNo{By: first.By, Reason: first.Reason, At: first.At}
+	}
+
+	o := &in.Op
+	leftProtected := o.Released != nil && !o.Released.Lifted
+	if o.State == op.StateVoided && leftProtected && !in.Request.inBin() {
+		s.Remedy = text.Capitalize(o.Released.Reason)
 	}
 }
 
@@ -214,7 +254,7 @@ func (in *Streams) hasFailed() bool {
 	if o.State != op.StateFailedClean {
 		return o.State == op.StateFailed
 	}
-	return h.State != StateOpen || !h.retries(o) || o.Payload != h.Made.DocumentSHA256
+	return h.State != StateOpen || !h.retries(o) || o.Payload != h.Made.DocumentSHA256 || len(in.LateNoes) > 0
 }
 
 // endByWait ends or strands an order as its guest's stream demands, and reports whether it did.

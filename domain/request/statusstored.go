@@ -15,7 +15,8 @@ import (
 type Ended struct {
 	Status          Status    `json:"status"`
 	StandingSigners []string  `json:"standing_signers,omitempty"`
-	Guest           bin.Guest `json:"-"` // see Streams
+	RepeatableUntil time.Time `json:"repeatable_until,omitzero"` // see Streams
+	Guest           bin.Guest `json:"-"`                         // see Streams
 }
 
 // LoadWith is Load for a caller that has folded the streams of all guests.
@@ -36,7 +37,14 @@ func (d *Desk) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
 	if d.cfg.Ended == nil || len(orders) == 0 {
 		return nil
 	}
-	return d.cfg.Ended(ctx, orders)
+
+	all := d.cfg.Ended(ctx, orders)
+	now := d.cfg.Clock.Now()
+	for n, ended := range all {
+		ended.Status.dropRepeatWarning(ended.RepeatableUntil, now)
+		all[n] = ended
+	}
+	return all
 }
 
 // showListed is show for a request in a list.

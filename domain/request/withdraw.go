@@ -4,19 +4,36 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // Withdraw ends an order. It voids the nonce first, so no signature can run the op any more. It returns an error if that comes too
-// late: see [op.State.CanBeStopped]. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
+// late: see [op.State.CanBeStopped]. If the request has made a guest wait, the guest is kept: see [Desk.Keep]. If a tool has
+// repeated the order, the repeat ends, too.
 func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
+	reason = cmp.Or(reason, NoReason)
+
+	r, err := d.withdrawOne(ctx, by, n, reason)
+	if err != nil || r.Wait != nil { // a keep bars the repeats
+		return r, err
+	}
+
+	if err := d.declineRepeats(ctx, n, by.Name, reason); err != nil {
+		return Request{}, err
+	}
+	return r, nil
+}
+
+// withdrawOne is Withdraw without the order's repeats.
+func (d *Desk) withdrawOne(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
 	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return Request{}, err
 	}
-	reason = cmp.Or(reason, NoReason)
 
 	h, err := d.load(ctx, n)
 	if errors.Is(err, ErrNotFound) {
@@ -60,7 +77,8 @@ func (d *Desk) checkDecline(ctx context.Context, by Caller, h History) error {
 	}
 
 	o, err := d.opOf(ctx, h)
-	if err != nil || h.isOutlivedBy(&o) || (o.Voided != nil && o.Voided.VoidedBy == by.Name) {
+	isRepeated := o.Voided != nil && o.Voided.VoidedBy == by.Name
+	if err != nil || h.isOutlivedBy(&o) || isPastStopping(&o) || isRepeated {
 		return err
 	}
 	return refusal
@@ -68,7 +86,7 @@ func (d *Desk) checkDecline(ctx context.Context, by Caller, h History) error {
 
 // voidWhileOpen voids an open request and its shutdown, and returns the request with its end.
 func (d *Desk) voidWhileOpen(ctx context.Context, epoch uint64, h History, by, reason string) (History, error) {
-	// An announced attempt can't be voided. If it has failed without effect by the end, another would follow.
+	// An announced attempt can't be voided. If it has failed without effect by the end, the request is still open.
 	for h.State == StateOpen {
 		if err := d.withdrawShutdown(ctx, epoch, h, by, reason); err != nil {
 			return h, err
@@ -88,14 +106,24 @@ func (d *Desk) voidWhileOpen(ctx context.Context, epoch uint64, h History, by, r
 
 // withdrawEnded finishes the Withdraw of a request that is no longer open. The caller may decline it.
 func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h History, reason string) (Request, error) {
-	switch o, err := d.opOf(ctx, h); {
-	case err != nil:
+	o, err := d.opOf(ctx, h)
+	if err != nil {
 		return Request{}, err
-	case h.isOutlivedBy(&o):
+	}
+
+	// The request's state doesn't show this: a request counts as withdrawn if a standing order has taken it over.
+	if isPastStopping(&o) {
+		if a := d.voidForCaller(ctx, o.Nonce, by.Name, reason); a.Outcome != job.Voided {
+			return Request{}, refusalOfVoid(a, fmt.Sprintf("%s %s has begun", o.Started.Class, o.Nonce.Short()))
+		}
+	}
+
+	switch {
+	case h.isOutlivedBy(&o), isPastStopping(&o): // such an attempt has just failed without effect
 		by.Voids = true
 		return d.declineOrder(ctx, by, h.Made.Nonce, reason)
 	case h.State == StateSubmitted:
-		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record%s", adviceIfUnsettled(o.State))
+		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record")
 	case h.State == StateExpired:
 		return Request{}, refused(reasonNotOpen, "", "the request has expired")
 	}
@@ -133,10 +161,5 @@ func (d *Desk) opOf(ctx context.Context, h History) (op.Op, error) {
 	return o, nil
 }
 
-// adviceIfUnsettled returns what to add for a person whose no came too late. That no isn't recorded, so it doesn't stop a repeat.
-func adviceIfUnsettled(s op.State) string {
-	if s.Final() {
-		return ""
-	}
-	return ". If it fails without effect, it can be repeated, so say no again then"
-}
+// isPastStopping reports whether an op is announced, or has had an effect.
+func isPastStopping(o *op.Op) bool { return !o.State.CanBeStopped() && o.State != op.StateVoided }

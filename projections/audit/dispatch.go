@@ -226,6 +226,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		if w.follow(e) {
 			decode[leftover.Cleared](w.tally, e, leftover.TypeCleared)
 		}
+	case strings.HasPrefix(stream, op.LateNoPrefix):
+		w.lateNoEvent(e)
 	case strings.HasPrefix(stream, op.VolumesPrefix):
 		a.volumesEvent(e)
 	case strings.HasPrefix(stream, op.BinPrefix):
@@ -253,7 +255,7 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
-		op.TypeHeartbeatsRequested, client.TypeDelayed, journal.TypeObstacleFound,
+		op.TypeHeartbeatsRequested, client.TypeDelayed, journal.TypeObstacleFound, op.TypeLateNo,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, leftover.TypeCleared, request.TypeDrafted,
 		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut, bin.TypeMarksFound:
 		return true

@@ -46,6 +46,7 @@ const (
 	RequestEndDiffers Kind = "request-end-differs"
 	StandingExceeded  Kind = "standing-exceeded"
 	KeepIgnored       Kind = "keep-ignored"
+	NoIgnored         Kind = "no-ignored"
 	NotReleased       Kind = "not-released"
 	ChangesAltered    Kind = "changes-altered"
 	SealDiffers       Kind = "seal-differs"
@@ -88,6 +89,7 @@ var kinds = []struct {
 	{RequestEndDiffers, "a request for approval didn't end as its op's record says"},
 	{StandingExceeded, "a program ordered something that its standing order doesn't allow"},
 	{KeepIgnored, "an op was launched that takes data from a kept guest, by an order that the keep had barred"},
+	{NoIgnored, "an attempt was announced although a caller had said no to the op before its claim"},
 	{NotReleased, "an op was launched on a guest that waits or was kept, although the guest's state didn't allow it"},
 	{ChangesAltered, "a line in the record of changes was edited, or the one before it was removed"},
 	{SealDiffers, "something that a seal covers was removed, added or changed"},

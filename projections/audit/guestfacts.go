@@ -45,7 +45,7 @@ type GuestFact struct {
 // GuestStreams selects the streams that have facts about guests.
 func GuestStreams() eventstore.Filter {
 	return eventstore.Filter{StreamPrefixes: []string{
-		op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, client.StreamPrefix, outside.Stream, op.LedgerStream,
+		op.StreamPrefix, op.LateNoPrefix, request.StreamPrefix, bin.StreamPrefix, client.StreamPrefix, outside.Stream, op.LedgerStream,
 	}}
 }
 
@@ -66,6 +66,10 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 		if ev, err := bin.Decode(e.Type, e.Data); err == nil && f.VMID != 0 {
 			found = f.readWait(ev)
 		}
+	case e.Type == op.TypeLateNo:
+		var no op.LateNo
+		found = op.Unmarshal(e.Data, &no) == nil
+		f = GuestFact{At: no.At, VMID: no.Target.Owner(), Order: no.Nonce, By: no.By, Text: no.Reason}
 	case e.Type == client.TypeMadeGuest:
 		var made client.MadeGuest
 		found = op.Unmarshal(e.Data, &made) == nil

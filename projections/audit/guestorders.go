@@ -81,6 +81,8 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 			ended += f.For + "'s call "
 		}
 		s.add(f, "withdrawn", f.By, because(ended+o.what(), f.Text))
+	case op.TypeLateNo:
+		s.add(f, "late-no", f.By, because(actor(f.By)+" said no to "+o.what()+", too late to stop the running attempt", f.Text))
 	case request.TypeExpired:
 		s.add(f, "expired", "", "The request "+o.what()+" expired")
 	default:

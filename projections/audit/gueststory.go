@@ -58,7 +58,7 @@ type GuestStory struct {
 // A StoryEntry is one thing that happened to a guest.
 type StoryEntry struct {
 	At       time.Time `json:"at"`
-	Kind     string    `json:"kind" enum:"created,changed,renamed,requested,approved,withdrawn,expired,waiting,stranded,kept,done,failed,unknown,protected,destroyed,outside,missing"`
+	Kind     string    `json:"kind" enum:"created,changed,renamed,requested,approved,withdrawn,late-no,expired,waiting,stranded,kept,done,failed,unknown,protected,destroyed,outside,missing"`
 	By       string    `json:"by,omitempty" doc:"The person or program that acted. Omitted if writ did, or if the record doesn't show it."`
 	Text     string    `json:"text"`
 	Order    string    `json:"order,omitempty" doc:"The id of its order, if it has one."`

@@ -19,6 +19,7 @@ type opsAuditor struct {
 	ops          map[string]*opState    // in flight, or failed with effect none while the fence stands
 	retryable    map[uint64]retryableOp // failed with effect none
 	otherStreams map[string]*chain
+	declinedLate map[op.Nonce]bool
 }
 
 // An opState is an op whose stream continues.
@@ -32,6 +33,8 @@ type opState struct {
 	held    bool                 // the newest attempt was announced although a wait held its guest
 	first   eventstore.Position
 	last    eventstore.Position
+
+	followsNo bool // the newest attempt was claimed after a late no
 }
 
 // A retryableOp failed with effect none. It is what another attempt needs.
@@ -129,6 +132,7 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 		h = s.op.Started.Header
 		w.counts.Attempts++
 		w.checkClaim(ev, s)
+		s.followsNo = w.declinedLate[s.op.Nonce]
 	case op.TypeLaunching:
 		h = s.op.Launching.Header
 		w.counts.Launches++
@@ -136,6 +140,7 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 			w.notes[notedCall]++
 		}
 		w.checkLaunch(ev, s)
+		w.checkNotDeclined(ev, s)
 	case op.TypeTaskRunning:
 		h = s.op.Running.Header
 		w.checkTask(ev, s)

@@ -117,7 +117,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		streams := guestStreamsOf(events)
 		s.waitingGuest = strings.TrimPrefix(streams[len(streams)-1], bin.StreamPrefix)
 	}
-	s.Steps = append(append(s.Steps, requested...), waited...)
+	s.Steps = append(s.Steps, slices.Concat(requested, waited, lateNoSteps(events))...)
 	s.NotRerun = r.NotRerun
 	s.Findings, s.Refusals = []Finding{}, []Refusal{}
 	for _, f := range r.Findings {
@@ -240,7 +240,7 @@ func collect(
 			return events, gaps, history, err
 		}
 	}
-	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, request.StreamPrefix+given)
+	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, op.LateNoPrefix+given, request.StreamPrefix+given)
 	prefixes = append(prefixes, agentPrefix, upidPrefix, gatePrefix, standing.Register)
 	prefixes = append(prefixes, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)
 	filter := eventstore.Filter{StreamPrefixes: prefixes}
@@ -312,7 +312,7 @@ func collectStreams(
 		}
 		return nil
 	}
-	for _, stream := range append([]string{n.Stream(), request.Stream(n)}, decisionStreams...) {
+	for _, stream := range append([]string{n.Stream(), op.LateNoStream(n), request.Stream(n)}, decisionStreams...) {
 		if err := read(stream); err != nil {
 			return nil, nil, err
 		}

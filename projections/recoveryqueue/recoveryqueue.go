@@ -1,5 +1,5 @@
 // Package recoveryqueue lists unfinished ops: those in flight, those with a fence that still stands,
-// and those with a corrupt stream.
+// those that a late no has yet to void, and those with a corrupt stream.
 //
 // It lags behind the ledger, so it may miss the newest ops and still list ones that have
 // just ended. Code that acts on an op reads the op's own stream.
@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -24,7 +25,7 @@ type Item struct {
 	Nonce  op.Nonce
 
 	// State is started, launching or task-running, or failed with effect none while a fence
-	// stands. If Corrupt is set, it is the last state that could be decoded.
+	// stands or a void is due. If Corrupt is set, it is the last state that could be decoded.
 	State   op.State
 	OpID    string
 	Attempt int
@@ -84,6 +85,8 @@ type row struct {
 	Fenced bool `json:"fenced,omitzero"`
 	// LeftToPeople is why the fence's protection was not lifted.
 	LeftToPeople string `json:"left_to_people,omitempty"`
+	// Declined: the op has a late no, so it must be voided if it fails without an effect.
+	Declined bool `json:"declined,omitzero"`
 	// Noticed is when the store recorded the event that is illegal or can't be decoded.
 	Noticed time.Time `json:"noticed,omitzero"`
 }
@@ -138,6 +141,8 @@ func (r row) why() string {
 		return "the host's task has started; its end is not recorded yet"
 	case r.fenceStands():
 		return "ended without an effect; the fence against its request is not released yet"
+	case r.awaitsVoid():
+		return "ended without an effect after it was declined; its void is not recorded yet"
 	}
 	return ""
 }
@@ -146,13 +151,19 @@ func (r row) why() string {
 func (q *Queue) Name() string { return "recoveryqueue" }
 
 // Format implements [projections.Projection].
-func (q *Queue) Format() int { return 2 }
+func (q *Queue) Format() int { return 3 }
 
 // Filter implements [projections.Projection].
-func (q *Queue) Filter() eventstore.Filter { return projections.OpStreams() }
+func (q *Queue) Filter() eventstore.Filter {
+	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.LateNoPrefix}}
+}
 
 // Apply implements [projections.Projection].
 func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
+	if key, isLateNo := strings.CutPrefix(string(e.Stream), op.LateNoPrefix); isLateNo {
+		return markDeclined(ctx, view, key)
+	}
+
 	key := projections.Key(e.Stream)
 	r, oldKey, err := find(ctx, view, key)
 	if err != nil || r.Corrupt != "" {
@@ -166,10 +177,24 @@ func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projecti
 	} else {
 		r.learn(event)
 	}
+	return r.store(view, key, oldKey)
+}
 
+func markDeclined(ctx context.Context, view *projections.Changes, key string) error {
+	r, oldKey, err := find(ctx, view, key)
+	if err != nil || oldKey == "" { // without a row, the op has ended for good
+		return err
+	}
+
+	r.Declined = true
+	return r.store(view, key, oldKey)
+}
+
+// store moves the row to the prefix that fits its state.
+func (r *row) store(view *projections.Changes, key, oldKey string) error {
 	newKey := ""
 	switch {
-	case r.Corrupt != "" || r.State.InFlight() || r.fenceStands():
+	case r.Corrupt != "" || r.State.InFlight() || r.fenceStands() || r.awaitsVoid():
 		newKey = listed + key
 	case r.State == op.StateFailedClean && r.LeftToPeople != "":
 		newKey = left + key
@@ -219,6 +244,8 @@ func (r *row) learn(e op.Event) {
 }
 
 func (r *row) fenceStands() bool { return r.State == op.StateFailedClean && r.Fenced }
+
+func (r *row) awaitsVoid() bool { return r.State == op.StateFailedClean && r.Declined }
 
 // find returns the row of an op and its key; zero if there is none.
 func find(ctx context.Context, view *projections.Changes, key string) (r row, rowKey string, err error) {

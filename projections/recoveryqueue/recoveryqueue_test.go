@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -72,6 +73,30 @@ func TestLeftProtected(t *testing.T) {
 	s.Started()
 	if got := left(); len(got) != 0 {
 		t.Errorf("attempted again: got %+v, want nothing", got)
+	}
+}
+
+func TestOpWithALateNoIsListedUntilItIsVoid(t *testing.T) {
+	store, view := storetest.NewMemory(ledger), viewtest.NewMemory()
+	s := viewtest.NewStory(t, store, viewtest.Nonce(1))
+	sayNo := func(by string) {
+		if err := journal.RecordLateNo(t.Context(), store, clocktest.Clock{}, op.LateNo{Header: s.Header(), By: by}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	s.Started()
+	s.Launching()
+	sayNo("bob")
+	s.Failed(op.KindRejected, op.EffectNone)
+	if got := listOf(t, store, view); len(got) != 1 || got[0].Nonce != s.Op.Nonce {
+		t.Errorf("before the void: got %+v, want the op", got)
+	}
+
+	s.Append(&op.Voided{Header: s.Header(), VoidedBy: "bob", Reason: "still needed"})
+	sayNo("carol")
+	if got := listOf(t, store, view); len(got) != 0 {
+		t.Errorf("after the void: got %+v, want nothing", got)
 	}
 }
 

@@ -68,7 +68,7 @@ func (a *recoveryAPI) registerSettle() {
 		OperationID: "void", Path: "/v1/ops/{nonce}/void", Summary: "Void a writ before it runs",
 		Description: "Its nonce can then never run. This also works if the writ was never submitted. It is safe to retry.",
 	}, route.ScopeVoid, map[int]string{
-		409: "Too late: the operation is in flight, or its nonce is already spent. Nothing was changed.",
+		409: "Too late: the operation or a tool's repeat of it is in flight, or has run. No other attempt of its writ follows.",
 		503: "The ledger is unreachable, or the service is stopping. The writ may have been voided: retry to be certain.",
 	}), a.void)
 }
@@ -111,24 +111,34 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 	defer cancel()
 	ans := a.RecoveryEngine.Void(ctx, n, route.CallerFrom(ctx).KeeperName(), in.Body.Reason)
 	if ans.Outcome != job.Voided {
-		return nil, tooLate(ans)
+		return nil, tooLate(n, ans)
 	}
 	return &settledOutput{Body: settled(ans)}, nil
 }
 
-// tooLate is the problem for an op that could not be voided.
-func tooLate(a job.Answer) *route.Problem {
+// tooLate is the problem for an op that could not be voided. The answer may be about a tool's repeat of that op.
+func tooLate(n op.Nonce, a job.Answer) *route.Problem {
+	subject := "the op"
+	result := "Nothing was changed"
+	if a.Nonce != "" && a.Nonce != n {
+		subject = "the op's repeat " + a.Nonce.Short()
+		result = "Only the earlier op is void"
+	}
+	if a.NoFurtherAttempt {
+		result = op.NoFurtherAttempt
+	}
+
 	p := Refusal(a)
 	switch a.Outcome { //nolint:exhaustive // Refusal handles all other outcomes
 	case job.InFlight, job.Indeterminate:
 		p = route.NewProblem(
 			http.StatusConflict, route.InFlight,
-			"too late to void the op: it is "+a.State.String()+" and may take effect. Nothing was changed",
+			"too late to void "+subject+": it is "+a.State.String()+" and may take effect. "+result,
 		)
 	case job.Succeeded, job.AlreadyApplied, job.Failed:
 		p = route.NewProblem(
 			http.StatusConflict, "nonce-spent",
-			"the op has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". Nothing was changed",
+			subject+" has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". "+result,
 		)
 	}
 	p.Lasting = a.Lasting

@@ -97,7 +97,7 @@ func (a *api) awaitChange(ctx context.Context, in *changesInput) (*changesOutput
 // watchChanges follows the ledger until ctx ends.
 func (a *api) watchChanges(ctx context.Context) {
 	of := eventstore.Filter{StreamPrefixes: []string{
-		op.StreamPrefix, request.StreamPrefix, outside.Stream, notice.AlarmStream, gate.PolicyStream, standing.Register,
+		op.StreamPrefix, op.LateNoPrefix, request.StreamPrefix, outside.Stream, notice.AlarmStream, gate.PolicyStream, standing.Register,
 	}}
 	for ctx.Err() == nil {
 		from, _ := a.changes.state()

@@ -5,7 +5,22 @@ import { decliner } from './decline.js';
 import { element, icon } from './element.js';
 import { fullStop, plain } from './words.js';
 
-/** @typedef {{nonce: string, outcome?: string, remedy?: string}} Status */
+/** @typedef {{nonce: string, outcome?: string, remedy?: string, late_no?: {by: string, reason: string}}} Status */
+
+/**
+ * afterNo returns a note about a no that came during an attempt, or that has left the guest protected.
+ * @param {Status} status
+ * @returns {Element | false}
+ */
+function afterNo({ late_no: no, outcome, remedy }) {
+  const protection = outcome === 'declined' && remedy;
+  if (!no && !protection) return false;
+
+  return element('section', { class: 'note look', key: 'after-no' }, icon('alert'), element('div', {},
+    element('h2', {}, 'It won’t be tried again'),
+    !!no && element('p', {}, `${no.by || 'A caller'} said no while it was running: ${no.reason}`),
+    !!protection && element('p', {}, plain(protection))));
+}
 
 /**
  * repeatNote returns a function that warns of such an order, and offers to decline it. The service decides who may.
@@ -40,6 +55,8 @@ export function repeatNote({ session, signal }, draw, look) {
 
   return status => {
     const result = element('p', { role: 'status', key: 'declined', hidden: !said }, said);
+    const after = status && afterNo(status);
+    if (after) return after;
     if (status?.outcome !== 'failed' || !status.remedy) return said !== '' && result;
 
     nonce = status.nonce;

@@ -209,6 +209,9 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
 		return refusal.Unavailable("its op can't be read: %v", journal.Redact(g.Request, err))
 	}
+	if l.Keep, err = a.keepInLateNo(ctx, &l.Op); err != nil {
+		return refusal.Unavailable("writ can't check whether it was declined: %v", err)
+	}
 	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
 		return err
 	}
@@ -266,7 +269,7 @@ func (a *advance) gatherService() {
 	if !a.guest.IsOwedTime(l.Outage) {
 		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.counted = l.Outage.Until })
 	}
-	l.Keep, l.Halted = nil, ""
+	l.Halted = ""
 	if entry.pendingKeepOf == a.guest.Request {
 		l.Keep = op.CloneOf(entry.pendingKeep)
 	}

@@ -49,7 +49,7 @@ type guestEntry struct {
 	protectOp op.Nonce
 
 	// pendingKeep is a keep that has failed, or may not be on record. It can only prevent a destroy. A restart may forget it,
-	// because its caller got an error, and was never told that the guest is kept. A void on record is found again.
+	// because its caller got an error, and was never told that the guest is kept. A void or a late no is found again.
 	pendingKeep   *bin.Kept
 	pendingKeepOf op.Nonce // the order that it ends
 

@@ -104,11 +104,11 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	case o.State.InFlight():
 		brief, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
-		if a := k.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
+		if a := k.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed || a.Outcome == job.Voided {
 			return g, bin.ErrOutdated
 		}
 		return g, refusal.Refused(refusal.InFlight, "",
-			"too late: the operation on %s has begun. If it turns out to have no effect, keep the guest again to be certain", g.Name())
+			"too late: the operation on %s has begun. %s", g.Name(), op.NoFurtherAttempt)
 	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
 		return g, refusal.Refused(refusal.InFlight, "", "too late: enough people have signed, and its op has run")
 	}
@@ -149,4 +149,18 @@ func (k *Keeper) whileKeeping(ctx context.Context, t op.Target, do func() error)
 			"see writ ops ls, and try again", busy)
 	}
 	return err
+}
+
+// keepInLateNo returns the keep that a caller has asked for while an attempt was running, once that has failed; nil if there is none.
+func (k *Keeper) keepInLateNo(ctx context.Context, o *op.Op) (*bin.Kept, error) {
+	hasFailed := o.State == op.StateFailedClean || o.State == op.StateFailed
+	if !hasFailed || !o.MayHaveLateNo() {
+		return nil, nil //nolint:nilnil // there is none
+	}
+
+	noes, err := journal.LoadLateNoes(ctx, k.cfg.Store, o.Nonce)
+	if err != nil || len(noes) == 0 {
+		return nil, err
+	}
+	return &bin.Kept{By: noes[0].By, Cause: bin.KeptByPerson, Reason: noes[0].Reason}, nil
 }

@@ -226,20 +226,7 @@ func (t Task) isWithPeople(now time.Time) bool {
 }
 
 // matches reports whether an order does the same to the same target as the call, whatever its options.
-func (call opCall) matches(o *client.Order) bool {
-	a, b := call.in, o.Intent
-	switch {
-	case a.Class != b.Class, a.Target.Key() != b.Target.Key():
-		return false
-	case a.Params.Snapshot != b.Params.Snapshot, a.Params.Archive != b.Params.Archive:
-		return false
-	case a.About().CarriesCall && !a.Params.Equal(b.Params): // people approve one exact call
-		return false
-	case call.guest == nil:
-		return o.Guest == nil && a.Target.Equal(b.Target)
-	}
-	return o.Guest != nil && o.Guest.Compare(*call.guest) >= op.MatchPerhapsSame
-}
+func (call opCall) matches(o *client.Order) bool { return o.Matches(call.in, call.guest) }
 
 // canBeJoined reports whether a repeated call gets this task instead of a new one.
 func (t Task) canBeJoined(now time.Time) bool {

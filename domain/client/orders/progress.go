@@ -3,6 +3,7 @@ package orders
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -137,7 +138,7 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		t.namesOthers = namesOthers(in.Op.Failed.Kind, in.Op.Failed.Evidence)
 		t.untouched, t.attempts = s.Effect == op.EffectNone, in.Op.Attempt
 		ranAsRequested := in.Request.State != "" && in.Op.Payload == in.Request.Made.DocumentSHA256
-		if t.untouched && ranAsRequested && !o.Intent.About().SubmittedByCaller { // which needs a new approval
+		if t.untouched && ranAsRequested && s.LateNo == nil && !o.Intent.About().SubmittedByCaller { // which needs a new approval
 			t.approved, t.expected, t.mismatched = doc.ExpiresAt, new(doc.Expect), isMismatch(in.Op.Failed)
 		}
 	case t.untried:
@@ -164,6 +165,12 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		if in.IsRequester(s.EndedBy) {
 			t.undoneBy = s.EndedBy
 		}
+	}
+
+	// A late no counts before its void is on record, and even if a partial effect rules that out. A guest that has waited is kept instead.
+	isOthers := func(no op.LateNo) bool { return no.By != o.Client }
+	if s.Guest == "" && slices.ContainsFunc(in.LateNoes, isOthers) {
+		t.declined = true
 	}
 	return t
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
@@ -161,16 +161,13 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 	return d.StopTask(ctx, clientName, t)
 }
 
-// StopTask declines an order for a caller that may stop its task. That works until its op is announced.
+// StopTask declines an order for a caller that may stop its task. Once its op is announced, that only bars further attempts.
 func (d *Desk) StopTask(ctx context.Context, name string, t Task) error {
 	if t.Phase == Ended {
 		return nil
 	}
 	by := request.Caller{Name: name, Voids: true}
 	_, err := d.cfg.Requests.Withdraw(ctx, by, t.Order.Nonce, personOf(name)+" stopped the task in Proxmox VE")
-	if no, ok := errors.AsType[*RefusedError](err); ok && no.Reason == refusal.InFlight {
-		return refused("it has begun, and can't be stopped any more")
-	}
 	if errors.As(err, new(*UnavailableError)) {
 		return unavailable("the task may still run, so stop it again, or use writ decline: %v", err)
 	}
@@ -210,7 +207,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 			return nil // so the host makes no other one
 		}
 		const reason = "its guest is gone, and the next one gets the number"
-		_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, o.Nonce, reason)
+		_, err = d.cfg.Requests.Withdraw(engine.AsOwnVoid(ctx), request.Caller{Name: clientName}, o.Nonce, reason)
 		var begun *request.RefusedError
 		if err != nil && !errors.As(err, &begun) && !errors.Is(err, request.ErrNotFound) {
 			return convertRequestError(err)

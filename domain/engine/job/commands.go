@@ -33,6 +33,9 @@ type (
 		Marking  bool              // the op marks or unmarks the guest
 	}
 
+	// ReadLateNoes reads the noes that came during an op's earlier attempts. Answer: LateNoesRead.
+	ReadLateNoes struct{ Nonce op.Nonce }
+
 	// ReadNewWaits looks for a guest or volume whose wait began after an attempt was claimed. Answer: NewWaitsRead.
 	ReadNewWaits struct {
 		Nonce   op.Nonce
@@ -136,6 +139,7 @@ func (ReadOp) command()          {}
 func (ReadPolicy) command()      {}
 func (ReadStanding) command()    {}
 func (ReadGuestRecord) command() {}
+func (ReadLateNoes) command()    {}
 func (ReadNewWaits) command()    {}
 func (ReadFacts) command()       {}
 func (FindBackup) command()      {}
@@ -189,6 +193,11 @@ type (
 		Held    *bin.Guest  // for a wipe: any guest whose wait stops it
 		Owner   op.Observed // of a volume; only read if there is a wait or a keep
 		Err     error
+	}
+	// LateNoesRead has Err set if the ledger could not be read.
+	LateNoesRead struct {
+		Noes []op.LateNo
+		Err  error
 	}
 	// NewWaitsRead has the name of such a guest or volume, if there is one.
 	NewWaitsRead struct {
@@ -290,6 +299,7 @@ func (OpRead) result()          {}
 func (PolicyRead) result()      {}
 func (StandingRead) result()    {}
 func (GuestRecordRead) result() {}
+func (LateNoesRead) result()    {}
 func (NewWaitsRead) result()    {}
 func (FactsRead) result()       {}
 func (BackupFound) result()     {}

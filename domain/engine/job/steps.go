@@ -25,6 +25,7 @@ var steps = [...]step{
 	// State started: OpStarted claims the nonce. From here on, the op is in flight.
 	phaseReserve: on("claim", (*Job).onReserved),
 	phaseClaim:   onceDurable("claim", (*Job).onClaimed),
+	phaseLateNo:  on("claim", (*Job).onLateNoes), // from the second attempt on
 	phaseLock:    on("target lock", (*Job).onTargetLocked),
 
 	// May it still run, and is the target the one that people signed for?
@@ -106,6 +107,7 @@ const (
 	phaseNewNonce
 	phaseReserve
 	phaseClaim
+	phaseLateNo
 	phaseLock
 	phaseLookPolicy
 	phaseLookStanding

@@ -133,6 +133,8 @@ type Answer struct {
 	Fenced bool
 	// Uncertain is set if the op is Unavailable, but may be on record and run.
 	Uncertain bool
+	// NoFurtherAttempt is set if a void came too late for the attempt in flight, and is on record as an [op.LateNo].
+	NoFurtherAttempt bool
 }
 
 // IsUnknown reports whether the answer leaves open what the op has done to the host, or will do. A refusal is final, so it never does.

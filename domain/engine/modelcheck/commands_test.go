@@ -74,6 +74,8 @@ func (w *world) settle(s *state, p, j int) {
 				continue
 			}
 			step("pauses", job.Paused{})
+		case job.ReadLateNoes:
+			step("finds no late no", job.LateNoesRead{})
 		case job.ReadPolicy:
 			if q.epoch == 0 || q.stopping {
 				step("is not the leader", job.PolicyRead{Err: errors.New("another instance leads")})

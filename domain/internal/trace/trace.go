@@ -80,7 +80,7 @@ func kindOf(e eventstore.Recorded) (traced, lasting bool) {
 		return true, true
 	case gate.TypeLoaded: // every copy has the first policy
 		return e.Stream == gate.PolicyStream && e.Revision > 0, true
-	case bin.TypeReplaced, standingname.TypeMade, standingname.TypeVoided:
+	case op.TypeLateNo, bin.TypeReplaced, standingname.TypeMade, standingname.TypeVoided:
 		return true, false
 	case op.TypeVoided: // an older copy would repeat the service's own voids, such as at an expiry
 		var voided op.Voided

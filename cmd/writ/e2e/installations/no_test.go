@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -45,21 +46,28 @@ const (
 	duringTakeover       = "takeover" // the leader has died with such an op
 	afterFailure         = "failed"   // an approved attempt has failed without effect
 	afterStandingFailure = "failed under a standing order"
+	duringFence          = "fenced" // the call was lost, the attempt has failed, and the guest is protected
+
+	// At these moments, the attempt can't be stopped. It then fails without effect.
+	whileCallIsLost       = "announced"
+	beforeTakeover        = "announced before a takeover" // the leader dies after the no
+	whileTaskRuns         = "running"
+	whileStandingTaskRuns = "running under a standing order"
 )
 
-// momentsIn has a row for each state of the order's op. A state without moments is one in which a no comes too late.
+// momentsIn has a row for each state of the order's op. A state without moments is one in which the op has ended for good.
 var momentsIn = map[op.State][]string{
 	op.Absent:           {whileDelayed, whileUnapproved, whileLocked, whileNodeOff},
 	op.StateStarted:     {whileClaimed, duringTakeover},
-	op.StateLaunching:   nil,
-	op.StateTaskRunning: nil,
+	op.StateLaunching:   {whileCallIsLost, beforeTakeover},
+	op.StateTaskRunning: {whileTaskRuns, whileStandingTaskRuns},
 	op.StateSucceeded:   nil,
-	op.StateFailedClean: {afterFailure, afterStandingFailure},
+	op.StateFailedClean: {afterFailure, afterStandingFailure, duringFence},
 	op.StateFailed:      nil,
 	op.StateVoided:      nil,
 }
 
-// allMoments fails the test unless every state from which an op can be claimed or announced has a moment.
+// allMoments fails the test unless every state from which an op can go on has a moment.
 func allMoments(t *testing.T) (all []string) {
 	t.Helper()
 	for _, state := range op.States() {
@@ -68,7 +76,7 @@ func allMoments(t *testing.T) (all []string) {
 		canRun := noClaim == nil || noLaunch == nil
 
 		moments, hasRow := momentsIn[state]
-		if !hasRow || canRun != (len(moments) > 0) || canRun != state.CanBeStopped() {
+		if !hasRow || state.Final() == (len(moments) > 0) || canRun != state.CanBeStopped() {
 			t.Errorf("the state %q can run: %t, and can be stopped: %t; give it a matching row in momentsIn", state, canRun, state.CanBeStopped())
 		}
 		all = append(all, moments...)
@@ -88,6 +96,14 @@ func (c combination) hasFailed() bool {
 	return slices.Contains(momentsIn[op.StateFailedClean], c.moment)
 }
 
+func (c combination) isLate() bool {
+	return slices.Contains(slices.Concat(momentsIn[op.StateLaunching], momentsIn[op.StateTaskRunning]), c.moment)
+}
+
+func (c combination) needsStandingOrder() bool {
+	return c.moment == afterStandingFailure || c.moment == whileStandingTaskRuns
+}
+
 // isUnrecorded reports whether writ has no record of the order. A submission records nothing while the guest can't be read.
 func (c combination) isUnrecorded() bool {
 	return c.destroy == signedFile && (c.moment == whileDelayed || c.moment == whileNodeOff)
@@ -98,11 +114,11 @@ func (c combination) whyImpossible() string {
 	switch {
 	case c.destroy == signedFile && c.moment == whileUnapproved:
 		return "a file's signature is its approval"
-	case c.moment == afterStandingFailure && c.destroy != toolsCall:
+	case c.needsStandingOrder() && c.destroy != toolsCall:
 		return "a standing order only covers calls"
 	case c.isStop() && c.hasFailed():
 		return "a call's task ends with its failure"
-	case c.no == silence && c.hasFailed() && c.bin && c.destroy != signedFile:
+	case c.no == silence && (c.hasFailed() || c.isLate()) && c.bin && c.destroy != signedFile:
 		return "a failed destroy strands a guest in the recycle bin, even without a no"
 	case c.isStop() && c.destroy != toolsCall:
 		return "only a call at the gateway has a task before it is announced"
@@ -143,7 +159,7 @@ func TestEveryWayOfSayingNo(t *testing.T) {
 					slowtest.OnlyInCI(t)
 				}
 				instances := 1
-				if moment == duringTakeover {
+				if moment == duringTakeover || moment == beforeTakeover {
 					instances = 2
 				}
 				inOwnProcessAtAnyLevel(t, instances, func(w *world) { playCombinations(w, moment, bin) })
@@ -160,7 +176,7 @@ func playCombinations(w *world, moment string, bin bool) {
 	}
 	w.setUndo(order.undo)
 	// At the other moments, a call only waits if it needs people.
-	if moment == whileDelayed || moment == whileClaimed || moment == afterStandingFailure {
+	if moment == whileDelayed || moment == whileClaimed || moment == afterStandingFailure || moment == whileStandingTaskRuns {
 		w.signAndAdd(alice, order)
 	}
 	var trials []*trial
@@ -177,6 +193,9 @@ func playCombinations(w *world, moment string, bin bool) {
 	clocktest.Pass(time.Minute) // until the cluster lists their names
 	for _, x := range trials {
 		x.play()
+	}
+	if moment == duringFence || slices.Contains(momentsIn[op.StateLaunching], moment) {
+		clocktest.Pass(20 * time.Minute) // until no fence stands
 	}
 	w.signAndAdd(alice, order)
 	for _, off := range []time.Duration{time.Second, 2 * time.Hour} { // a declined call gets an error for an hour
@@ -198,6 +217,11 @@ func playCombinations(w *world, moment string, bin bool) {
 
 // judgeAnswers checks what people read when they said no, and when they repeated it.
 func (x *trial) judgeAnswers(first, second answer) {
+	if x.isLate() {
+		x.judgeLateAnswer(first)
+		x.judgeLateAnswer(second)
+		return
+	}
 	if advice := x.advice(); advice != "" {
 		if first.ok() || !strings.Contains(first.text, advice) {
 			x.failf("got exit code %d, want the advice %q: %s", first.code, advice, first.text)
@@ -215,12 +239,27 @@ func (x *trial) judgeAnswers(first, second answer) {
 	if x.isKeep() && strings.HasPrefix(string(first.out), "declined") != onlyDeclines {
 		x.failf("the guest is protected: %t, but people read: %s", waits, first.out)
 	}
-	nothingLeft := onlyDeclines && strings.Contains(second.text, "no open ")
+	if x.moment == duringFence && !waits && !strings.Contains(first.text, "--delete protection") {
+		x.failf("people aren't told how to remove the fence's protection: %s", first.text)
+	}
+	nothingLeft := onlyDeclines && strings.Contains(second.text, "no open ") && !strings.Contains(second.text, "protection")
 	if !second.ok() && !second.saysSafe() && !nothingLeft {
 		x.failf("the repeated no has failed: %s", second.text)
 	}
 	if x.moment == duringTakeover && !strings.HasPrefix(first.text, "Warning: ") {
 		x.failf("people weren't warned while they waited: %s", first.text)
+	}
+}
+
+// judgeLateAnswer checks the answer to a no that can't stop the attempt, and that the order's status shows the no.
+func (x *trial) judgeLateAnswer(a answer) {
+	hasRightCode := a.code == console.ExitInFlight || x.isStop()
+	if !hasRightCode || a.saysSafe() || !strings.Contains(a.text, op.NoFurtherAttempt) {
+		x.failf("got exit code %d, want to read that it is too late, and that no attempt will follow: %s", a.code, a.text)
+	}
+
+	if status := x.w.execute(alice, "status", x.nonce[:8]); !x.isStop() && !strings.Contains(status.text, reasonForNo) {
+		x.failf("the status lacks the no: %s", status.text)
 	}
 }
 
@@ -243,6 +282,9 @@ func (x *trial) judge() {
 	if !slices.Equal(now.Disks, x.guest.Disks) {
 		x.failf("the guest has the disks %v", now.Disks)
 	}
+	if x.isLate() && now.Protection {
+		x.failf("the guest is still protected")
+	}
 	if !x.isUnrecorded() { // the void of such a file only records its id
 		x.judgeRecord()
 	}
@@ -255,6 +297,9 @@ func (x *trial) judgeRecord() {
 		person, reason = clicker, "stopped the task"
 	}
 	namesPerson := func(e storyEntry) bool {
+		if x.isLate() && e.Kind != "late-no" {
+			return false
+		}
 		return strings.HasPrefix(e.By, person) && strings.Contains(e.Text, person) && strings.Contains(e.Text, reason)
 	}
 	commands := []string{"audit why"}

@@ -33,6 +33,7 @@ type trial struct {
 	file   string   // of a signed destroy
 	task   sentCall // of a tool's call
 	saidAt time.Time
+	resume func() // lets an announced attempt go on
 }
 
 func newTrial(w *world, c combination, vmid int) *trial {
@@ -59,12 +60,15 @@ func (x *trial) play() {
 		}
 		x.judgeAnswers(first, x.sayNo())
 	}
+	if x.isLate() {
+		x.letFail()
+	}
 	w.repair(nil)
 	if x.moment == whileUnapproved {
 		x.approve()
 	}
 	clocktest.Pass(45 * time.Second) // a held order goes on within this time
-	if x.moment == duringTakeover {
+	if x.moment == duringTakeover || x.moment == beforeTakeover {
 		w.start(w.other())
 	}
 }
@@ -95,6 +99,13 @@ func (x *trial) reachMoment() {
 		x.approve()
 	case afterFailure, afterStandingFailure:
 		x.reachFailure()
+	case duringFence:
+		x.reachLostCall()
+		x.letFail()
+	case whileCallIsLost, beforeTakeover:
+		x.reachLostCall()
+	case whileTaskRuns, whileStandingTaskRuns:
+		x.reachTask()
 	default:
 		x.reachClaim()
 		if x.moment == duringTakeover {
@@ -132,12 +143,58 @@ func (x *trial) reachClaim() {
 	})
 }
 
+// reachLostCall loses the destroy's call, and keeps recovery from finding that out.
+func (x *trial) reachLostCall() {
+	w := x.w
+	if x.guest.VMID == firstTrialVMID { // only an older task proves that the node's list of tasks reaches back far enough
+		w.must(w.call(tool, http.MethodPost, x.guest.path()+"/snapshot", "snapname=old", nil))
+		clocktest.Pass(3 * time.Minute)
+	}
+
+	w.trouble(w.inject(cluster.Fault{Kind: cluster.FaultCut, Method: http.MethodDelete, Path: x.guest.path()}))
+	x.order()
+
+	// Only a fence edits a token.
+	x.resume = w.inject(cluster.Fault{Kind: cluster.FaultAnswer, Method: http.MethodPut, Path: "/access/users/**", Status: 500, Reason: "got timeout"})
+	x.approve()
+	x.awaitOp("the announcement", func(o op.Op) bool { return o.State == op.StateLaunching })
+}
+
+// reachTask lets the destroy's task hang.
+func (x *trial) reachTask() {
+	held, err := x.w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmdestroy", VMID: x.guest.VMID})
+	x.w.must(err)
+	x.resume = held.Release
+	x.failTask()
+
+	x.order()
+	if !x.needsStandingOrder() {
+		x.approve()
+	}
+	x.awaitOp("the task", func(o op.Op) bool { return o.State == op.StateTaskRunning })
+}
+
+// letFail lets an announced attempt fail without effect.
+func (x *trial) letFail() {
+	if w := x.w; x.moment == beforeTakeover {
+		w.kill(w.at)
+		w.at = w.other()
+	}
+
+	x.resume()
+	x.awaitFailure()
+}
+
+func (x *trial) failTask() {
+	x.w.trouble(x.w.inject(cluster.Fault{
+		Kind: cluster.TaskFail, TaskType: "qmdestroy", VMID: x.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file",
+	}))
+}
+
 // reachFailure lets the destroy fail without effect.
 func (x *trial) reachFailure() {
 	w := x.w
-	w.trouble(w.inject(cluster.Fault{
-		Kind: cluster.TaskFail, TaskType: "qmdestroy", VMID: x.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file",
-	}))
+	x.failTask()
 	if x.moment == afterStandingFailure && !x.bin {
 		_ = x.call() // the failure is its answer, so there is no task
 		var list struct{ Ops []struct{ Nonce string } }
@@ -150,13 +207,21 @@ func (x *trial) reachFailure() {
 	if x.moment != afterStandingFailure {
 		x.approve()
 	}
+	x.awaitFailure()
+}
 
-	var o op.Op
-	x.await("the failure", func() bool {
-		store := w.at.Service.Store
-		o, _ = journal.LoadOp(w.T.Context(), store, store.LedgerID(), op.Nonce(x.nonce))
-		return o.State == op.StateFailedClean
+func (x *trial) awaitOp(what string, happened func(op.Op) bool) (o op.Op) {
+	x.await(what, func() bool {
+		store := x.w.at.Service.Store
+		o, _ = journal.LoadOp(x.w.T.Context(), store, store.LedgerID(), op.Nonce(x.nonce))
+		return happened(o)
 	})
+	return o
+}
+
+func (x *trial) awaitFailure() {
+	w := x.w
+	o := x.awaitOp("the failure", func(o op.Op) bool { return o.Failed != nil && o.Failed.Effect == op.EffectNone })
 
 	if x.destroy == plainRequest || x.destroy == shutdownRequest { // every reader of the ledger can submit its writ again
 		x.file = w.newFile("writ")

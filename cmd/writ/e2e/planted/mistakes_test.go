@@ -41,6 +41,14 @@ var mistakes = []mistake{
 		test: "TestOneOpAtATimePerTarget",
 	},
 
+	// A no is never forgotten.
+	{
+		is:   "a later attempt doesn't check for a late no",
+		cost: "after a crash, a repeat destroys a guest that people have kept",
+		in:   "job.onClaimed", change: alwaysFalse("mayFollowLateNo"),
+		test: "TestLaterAttemptChecksForALateNo",
+	},
+
 	// The announcement comes before the launch, and both are on disk.
 	{
 		is:   "request is sent before its announcement is durable",

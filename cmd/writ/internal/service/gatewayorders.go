@@ -22,8 +22,7 @@ import (
 func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	s := g.service
 	store := s.metrics.Store(s.Store)
-	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
-	book.Patience = s.opts.Patience
+	book := s.clients
 	taskWatcher := client.NewTaskWatcher(ctx, book, s.Host, clock.Monotonic{}, s.opts.Log)
 	taskWatcher.Snapshots = &client.Snapshots{Host: s.Host, Wanted: s.standingOrders.NeedsSnapshotsOf}
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)

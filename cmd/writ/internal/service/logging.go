@@ -55,7 +55,7 @@ func (h shorteningHandler) WithGroup(name string) slog.Handler {
 // opStream matches names of operations' streams, which contain the nonce. Compiling it at the start of every
 // command would be slow.
 var opStream = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(regexp.QuoteMeta(op.StreamPrefix) + `[0-9a-f]{32,128}`)
+	return regexp.MustCompile(`(` + op.StreamPrefix + `|` + op.LateNoPrefix + `)[0-9a-f]{32,128}`)
 })
 
 // shortenNonces shortens nonces in stream names, which stores use in their errors.
@@ -67,9 +67,10 @@ func shortenNonces(_ []string, a slog.Attr) slog.Attr {
 	case error:
 		text = v.Error()
 	}
-	if strings.Contains(text, op.StreamPrefix) {
+	if strings.Contains(text, op.StreamPrefix) || strings.Contains(text, op.LateNoPrefix) {
 		a.Value = slog.StringValue(opStream().ReplaceAllStringFunc(text, func(name string) string {
-			return op.StreamPrefix + op.Nonce(name[len(op.StreamPrefix):]).Short()
+			kind, nonce, _ := strings.Cut(name, "-")
+			return kind + "-" + op.Nonce(nonce).Short()
 		}))
 	}
 	return a

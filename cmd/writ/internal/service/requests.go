@@ -36,6 +36,9 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	ops := status.New(s.views.of(status.View{}))
 
+	s.clients = client.NewBook(s.identity(), s.metrics.Store(s.Store), clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
+	s.clients.Patience = s.opts.Patience
+
 	var err error
 	s.Desk, err = request.NewDesk(request.Config{
 		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks,
@@ -45,8 +48,8 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 			return guests.New(s.views.of(guests.View{}), s.Store).Streams(ctx, clock.System{}.Now())
 		},
 		Ended:     orderview.Reader(s.views.of(orderview.View{}), s.Store),
-		Attempted: ops.Attempted,
-		InBin:     s.views.bin.Current, Unfinished: s.unfinished, OpsIn: ops.InState,
+		Attempted: ops.Attempted, Repeats: s.clients.Repeats,
+		InBin: s.views.bin.Current, Unfinished: s.unfinished, OpsIn: ops.InState,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,

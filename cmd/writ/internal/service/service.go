@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -80,6 +81,7 @@ type Service struct {
 	subscribed     eventstore.Store // the ledger, for other programs that follow it
 	policies       *engine.PolicyBook
 	pastPolicies   *engine.PolicyHistory
+	clients        *client.Book // the gateway and the desk must share it: see Book.Repeats
 	standingOrders *standing.Book
 	api            *httpapi.API
 

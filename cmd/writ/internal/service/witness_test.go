@@ -140,6 +140,7 @@ func TestOlderLedgerNoticesEveryVeto(t *testing.T) {
 		"two keeps":           {[]rawEvent{keepOf(105), keepOf(106), keepOf(105)}, "k-guest-105-r1 k-guest-106-r0"},
 		"a new identity":      {[]rawEvent{keepOf(105), {"guest-105", bin.TypeKeepCarried, `{}`}}, "k-guest-105-r1"},
 		"a void":              {[]rawEvent{void("alice")}, "n-op-r0"},
+		"a late no":           {[]rawEvent{{op.LateNoPrefix + nonce, op.TypeLateNo, `{}`}}, "n-no-r0"},
 		"two voids":           {[]rawEvent{void("alice"), voidOrder}, "n-standing-r0"},
 		"a freeze and a void": {[]rawEvent{aFreeze, void("alice")}, "k-standing-r0 n-op-r0"},
 		"an ended freeze":     {[]rawEvent{voidOrder, aFreeze, anUnfreeze}, "n-standing-r0"},

@@ -316,8 +316,7 @@ func findInBin(ctx context.Context, c *apiclient.Client, g op.Guest) (*requests.
 	}
 	// A guest that was restored from a backup can have the marks, but writ only changes guests that are on record.
 	return nil, fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). "+
-		"If it was restored from a backup made there, "+
-		"remove its protection and the line in its notes in Proxmox VE", g.Type, g.VMID)
+		"If it was restored from a backup made there, see writ keep --help", g.Type, g.VMID)
 }
 
 func newBinDestroyCmd(a *app) *cobra.Command {

@@ -28,7 +28,7 @@ func newDeclineCmd(a *app) *cobra.Command {
 that waits for such a request is kept. Declining needs no key, and repeating
 it is safe. It also takes the id of a tool's delayed call, of an operation
 that writ hasn't sent to Proxmox VE yet, or of one that has failed without
-effect and could run again.
+effect and could run again. If a tool has repeated that one, the repeat ends, too.
 
 Who may decline:
   - the people who hold the role that approves the request
@@ -39,7 +39,7 @@ Exit codes:
   0  all are declined
   1  the service can't be reached, doesn't know a request, or failed
   2  the command line is wrong
-  3  too late: the operation has started
+  3  too late: the operation or its repeat has started. No other attempt will follow
   5  a request has already ended, or you may not decline it
   8  undecided: decline it again`,
 		Example: `  writ decline 6f1c9a0e
@@ -86,5 +86,6 @@ func declinedText(w io.Writer, r *requests.OpRequest) {
 	w = console.SafeWriter{W: w}
 	fmt.Fprintf(w, "Declined: %s\n", cmp.Or(console.OneLine(r.Title), r.Class+" of "+apiclient.TargetText(r.Target, r.Name)))
 	guestText(w, r)
+	warnOfProtection(w, r)
 	warnOfRotations(w, r)
 }

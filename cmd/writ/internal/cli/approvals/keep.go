@@ -36,6 +36,9 @@ If the guest doesn't wait, this only declines the calls and requests that could 
 and the orders of the last 30 days that have failed without effect. Standing orders then stay valid,
 and so do signed writ files that were never submitted.
 
+A guest that was restored from a backup made in the recycle bin has the bin's marks, but writ
+doesn't know it. Remove its protection and the line in its notes in Proxmox VE.
+
 Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
 still are, and the exit code is that of the first failure.
 
@@ -44,7 +47,7 @@ Exit codes:
      request to destroy it, it stays protected for up to 15 minutes
   1  the service could not be asked, there is nothing to keep or decline, or the command failed
   2  the command line is wrong
-  3  too late: it is being destroyed
+  3  too late: it is being destroyed. That attempt can't be stopped, but no other will follow
   5  refused, with the reason
   6  it was destroyed outside writ
   8  undecided, or it can't be destroyed any more but still has its marks. The output says which,
@@ -101,16 +104,13 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 	o.Request, o.Failure = apiclient.Change(ctx, again, func(ctx context.Context) (*requests.OpRequest, error) {
 		return c.API().Keep(ctx, string(g.Type), g.VMID, reason)
 	})
-	if p := o.Problem; p != nil && (p.Reason == route.NotFound || p.Reason == route.InFlight) {
+	if p := o.Problem; p != nil && p.Reason == route.NotFound {
 		there, err := findInBin(ctx, c, g)
-		switch {
-		case err != nil && p.Reason == route.InFlight:
-			return o, fmt.Errorf("%s; %w", p.Detail, err)
-		case err != nil:
-			return o, fmt.Errorf("there is no open order that you can decline, and %w\n%s", err, voidAdvice)
-		case p.Reason == route.NotFound: // an older service lacks the route
-			o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again)
+		if err != nil {
+			return o, fmt.Errorf("there is no open order that you can decline, and %w\nOrders that are already declined stay declined. %s",
+				err, voidAdvice)
 		}
+		o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again) // an older service lacks the route
 	}
 	if o.Problem != nil {
 		o.Code = apiclient.ExitCodeOfVoid(o.Problem)
@@ -153,6 +153,8 @@ func onlyDeclined(r *requests.OpRequest) bool {
 func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
+	case onlyDeclined(r) && r.Status.Remedy != "":
+		fmt.Fprintf(w, "declined: the open orders for %s\nStanding orders still cover other calls.\n%s.\n", name, voidAdvice)
 	case onlyDeclined(r):
 		fmt.Fprintf(w, "declined: the open orders for %s\nThe guest wasn't waiting, so it isn't protected. "+
 			"Standing orders still cover other calls.\n%s.\n", name, voidAdvice)
@@ -176,5 +178,13 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
 			"writ goes on trying to remove them. Keep it again to try now.\n",
 			name, console.Plain(strings.TrimPrefix(wait.Why, reason+"; ")))
+	}
+	warnOfProtection(w, r)
+}
+
+// warnOfProtection says how to remove the protection of a fence that a no has left on the guest.
+func warnOfProtection(w io.Writer, r *requests.OpRequest) {
+	if s := r.Status; s != nil && s.IsOver() && s.Remedy != "" {
+		fmt.Fprintln(w, console.OneLine(s.Remedy))
 	}
 }

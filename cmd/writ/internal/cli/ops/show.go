@@ -57,6 +57,9 @@ func opText(w io.Writer, o ops.Op) {
 	if o.Status != nil && o.Status.Word() != o.State {
 		row("status", apiclient.StatusText(o.Status))
 	}
+	if o.Status != nil && o.Status.LateNo != nil {
+		row("late no", o.Status.LateNo.String())
+	}
 	row("state", fmt.Sprintf("%s since %s", o.State, console.ExactTime(o.Since)))
 	row("what", cmp.Or(console.OneLine(o.Title), o.Class))
 	if o.Target != nil {

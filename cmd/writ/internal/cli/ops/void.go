@@ -29,7 +29,7 @@ Exit codes:
   0  it is void and will never run
   1  the service could not be asked, or failed
   2  the command line is wrong
-  3  too late: it is running and may take effect
+  3  too late: it is running and may take effect. No other attempt will follow
   5  it is already spent: it has run, or it failed with an effect
   8  undecided: the service can't be reached; void it again`,
 		Args: console.OneArg("the writ's id or file"),

@@ -56,11 +56,11 @@ func New(ledger journal.Ledger) View { return View{ledger} }
 func (View) Name() string { return "orders" }
 
 // Format implements [projections.Projection]. Raise it whenever request.StatusOf describes an ended order differently.
-func (View) Format() int { return 2 }
+func (View) Format() int { return 3 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, op.BinPrefix}}
+	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.LateNoPrefix, request.StreamPrefix, bin.StreamPrefix, op.BinPrefix}}
 }
 
 // Apply implements [projections.Projection].
@@ -70,6 +70,9 @@ func (v View) Apply(ctx context.Context, view *projections.Changes, e projection
 		return u.followOrder(ctx, n, e.Type)
 	}
 	if n, ok := request.NonceOfStream(stream); ok {
+		return u.followOrder(ctx, n, e.Type)
+	}
+	if n, ok := op.NonceIn(stream, op.LateNoPrefix); ok {
 		return u.followOrder(ctx, n, e.Type)
 	}
 	if bin.IsStream(stream) {
@@ -177,7 +180,7 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 	}
 	isEntering := sameStay && g.State == bin.StateEntering // the status then hides a time that lists need
 	if s := request.StatusOf(in, nil, time.Time{}); s.Phase == request.PhaseEnded && !isEntering {
-		row.Ended = &request.Ended{Status: s, StandingSigners: in.Standing.SignedBy}
+		row.Ended = &request.Ended{Status: s, StandingSigners: in.Standing.SignedBy, RepeatableUntil: in.RepeatableUntil()}
 	}
 	return row, nil
 }

@@ -79,7 +79,7 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 4 }
+func (View) Format() int { return 5 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }

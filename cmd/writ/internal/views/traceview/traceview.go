@@ -32,7 +32,7 @@ func (View) Format() int { return 1 }
 
 // Filter implements [projections.Projection]. The register's name is also a prefix of each standing order's stream.
 func (View) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, bin.StreamPrefix, standing.Register, gate.PolicyStream}}
+	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.LateNoPrefix, bin.StreamPrefix, standing.Register, gate.PolicyStream}}
 }
 
 // Apply implements [projections.Projection].

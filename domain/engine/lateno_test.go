@@ -1,0 +1,216 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// announce submits an order whose call hangs until reject is called. The host carries out any later call.
+func (w *world) announce(d signedop.Document) (reject func()) {
+	rejected := make(chan struct{})
+	w.host.Launcher = func(h *hosttest.Host, _ *op.Launching) (string, error) {
+		<-rejected
+		h.Do(func(h *hosttest.Host) { h.Launcher = nil })
+		return "", host.Definite(errors.New("no"))
+	}
+	w.engine.RunSignedJob(w.t.Context(), signed(w.t, d))
+	synctest.Wait()
+
+	return sync.OnceFunc(func() {
+		close(rejected)
+		synctest.Wait()
+	})
+}
+
+func (w *world) sayNoLate(n op.Nonce, by string) {
+	w.t.Helper()
+	a := w.engine.Void(w.t.Context(), n, by, "still needed")
+	if a.Outcome != job.InFlight || !a.NoFurtherAttempt {
+		w.t.Errorf("got %+v, want a no that is too late, but recorded", a)
+	}
+}
+
+func (w *world) wantVoidedByBob(n op.Nonce) {
+	w.t.Helper()
+	if v := w.op(n).Voided; v == nil || v.VoidedBy != "bob" || v.Reason != "still needed" || w.host.LaunchCount() != 1 {
+		w.t.Errorf("got the void %+v after %d launches, want bob's after one", v, w.host.LaunchCount())
+	}
+}
+
+// hideLateNoes lets all reads of late noes fail, until the returned function is called.
+func (w *world) hideLateNoes() (show func()) {
+	w.store.Change(func(f *storetest.Faulty) {
+		f.OnRead = func(c storetest.ReadCall) (int, error) {
+			if strings.HasPrefix(string(c.Stream), op.LateNoPrefix) {
+				return 0, errors.New("timeout")
+			}
+			return 0, nil
+		}
+	})
+	return func() { w.store.Change(func(f *storetest.Faulty) { f.OnRead = nil }) }
+}
+
+func TestLateNoVoidsAnOpThatFailsWithoutEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		reject := w.announce(d)
+		for _, by := range []string{"bob", "bob", "carol"} {
+			w.sayNoLate(d.Nonce, by)
+		}
+		reject()
+
+		w.wantVoidedByBob(d.Nonce)
+		if got := w.types(op.LateNoStream(d.Nonce)); len(got) != 2 {
+			t.Errorf("got %v, want one no for each caller", got)
+		}
+	})
+}
+
+func TestLateNoLetsTheRunningAttemptSucceed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		held := w.host.HoldLaunches()
+		w.engine.RunSignedJob(t.Context(), signed(t, d))
+		synctest.Wait()
+
+		w.sayNoLate(d.Nonce, "bob")
+		close(held)
+		w.wantOutcome(w.engine.Wait(t.Context(), d.Nonce), job.Succeeded)
+	})
+}
+
+func TestOwnVoidRecordsNoLateNo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		reject := w.announce(d)
+		w.engine.Void(t.Context(), d.Nonce, bin.ByBin, "expired")
+		w.engine.Void(engine.AsOwnVoid(t.Context()), d.Nonce, "terraform", "its guest is gone")
+		reject()
+
+		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
+	})
+}
+
+func TestLaterAttemptChecksForALateNo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		reject := w.announce(d)
+		w.sayNoLate(d.Nonce, "bob")
+		show := w.hideLateNoes() // so that the void is missing, as after a crash
+		reject()
+
+		w.wantOutcome(w.runToEnd(signed(t, d)), job.Failed)
+		show()
+		w.runToEnd(signed(t, d))
+		synctest.Wait()
+
+		w.wantVoidedByBob(d.Nonce)
+		w.wantTypes(d.Nonce, strings.Fields("OpStarted OpLaunching OpFailed OpStarted OpFailed OpStarted OpFailed OpVoided")...)
+	})
+}
+
+func TestFirstAttemptReadsNoLateNo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.hideLateNoes()
+		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
+	})
+}
+
+func TestSuccessorCarriesOutALateNo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		reject := w.announce(d)
+		w.sayNoLate(d.Nonce, "bob")
+		w.hideLateNoes()
+		reject()
+		w.stop()
+
+		newWorldOver(w, "node-b", func(c *engine.Config) {
+			c.Pending = func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }
+		})
+		pass(time.Minute)
+		w.wantVoidedByBob(d.Nonce)
+	})
+}
+
+func TestVoidReadsTheOpAgainAfterItsLateNo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		reject := w.announce(d)
+		w.store.Change(func(f *storetest.Faulty) {
+			f.Before = func(c storetest.AppendCall) {
+				if c.Events[0].Type == op.TypeLateNo {
+					reject()
+				}
+			}
+		})
+
+		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, "bob", "still needed"), job.Voided)
+		w.wantVoidedByBob(d.Nonce)
+	})
+}
+
+func TestUnrecordedLateNoPromisesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		defer w.announce(d)()
+		w.hideLateNoes()
+
+		a := w.engine.Void(t.Context(), d.Nonce, "bob", "still needed")
+		if a.Outcome != job.Unavailable || a.NoFurtherAttempt || strings.Contains(a.Detail, string(d.Nonce)) {
+			t.Errorf("got %+v, want an undecided answer without the whole nonce", a)
+		}
+	})
+}
+
+func TestLateNoWaitsForTheFenceToBeLifted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		w.host.ProtectWhenFenced()
+		w.host.Launcher = timeout
+		w.runToEnd(signed(t, d))
+		w.sayNoLate(d.Nonce, "bob")
+		w.stop()
+
+		w.start(recovering(w))
+		pass(time.Minute)
+		if got := w.types(d.Nonce.Stream()); slices.Contains(got, op.TypeVoided) || !w.guest().Protection {
+			t.Errorf("got %v, want the fence to stand", got)
+		}
+
+		pass(hold)
+		w.wantVoidedByBob(d.Nonce)
+		if w.guest().Protection {
+			t.Error("the guest is still protected")
+		}
+	})
+}
+
+func TestLateNoVoidsAnOpThatIsSettledWithoutEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		w.host.Launcher = timeout
+		w.runToEnd(signed(t, d))
+		w.sayNoLate(d.Nonce, "bob")
+
+		resolution := settling(w, d.Nonce, as(signedop.VerdictFailed, op.EffectNone), person("alice"))
+		w.wantOutcome(w.engine.Resolve(t.Context(), resolution, "alice"), job.Failed)
+		w.wantVoidedByBob(d.Nonce)
+	})
+}

@@ -1,0 +1,31 @@
+package op
+
+const (
+	// LateNoPrefix and an op's nonce make the name of the stream of its late noes. Older versions ignore that stream.
+	LateNoPrefix = "no-"
+	// TypeLateNo is the type of LateNo.
+	TypeLateNo = "OpDeclinedLate"
+)
+
+// NoFurtherAttempt is the answer to a caller whose LateNo is on record.
+const NoFurtherAttempt = "This attempt can't be stopped, but no other will follow"
+
+// A LateNo is a keep, a decline, a void or a Stop that came after an attempt was announced. That attempt goes on, but no attempt that is
+// claimed after this event is ever announced.
+//
+// It can't be in the op's own stream, because the running job appends there at exact revisions.
+type LateNo struct {
+	Header // of the attempt that was running
+
+	By     string `json:"by"` // the caller
+	Reason string `json:"reason"`
+}
+
+// Type returns TypeLateNo.
+func (*LateNo) Type() string { return TypeLateNo }
+
+// LateNoStream returns the name of the stream of an op's late noes.
+func LateNoStream(n Nonce) string { return LateNoPrefix + string(n) }
+
+// MayHaveLateNo reports whether the op has a writ, and one of its attempts was announced.
+func (o *Op) MayHaveLateNo() bool { return len(o.Launches) > 0 && !o.Keyless() }

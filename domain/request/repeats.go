@@ -1,0 +1,91 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Under a standing order, a tool's repeat is a new op, and tools are quicker than people. So a no to a failed order also ends the
+// repeats that are on record. The gateway sends later ones to people.
+
+// voidRepeats voids the repeats of an order that has just been voided. It returns the answer for one that it couldn't stop, or nil.
+func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, by, reason string) (unstopped *job.Answer) {
+	if !engine.IsCallersNo(ctx, by) {
+		return nil
+	}
+
+	repeats, err := d.repeatsOf(ctx, n)
+	if err != nil {
+		return &job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "it can't run, but writ can't check for repeats of it: " + err.Error()}
+	}
+
+	for _, repeat := range repeats {
+		a := d.voidOne(ctx, repeat, by, reason)
+		if a.Outcome == job.Succeeded { // the client's later calls don't repeat the failed one
+			return cmp.Or(unstopped, &a)
+		}
+		if a.Outcome != job.Voided && (unstopped == nil || a.Outcome == job.Unavailable) {
+			unstopped = &a
+		}
+	}
+	return unstopped
+}
+
+// repeatsOf returns the orders by which a client of the gateway has repeated an attempted one, oldest first.
+func (d *Desk) repeatsOf(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
+	if d.cfg.Repeats == nil {
+		return nil, nil
+	}
+
+	o, err := d.loadOp(ctx, n)
+	if err != nil {
+		return nil, journal.Redact(n, err)
+	}
+	if o.Started == nil {
+		return nil, nil
+	}
+
+	h, err := Load(ctx, d.cfg.Store, n)
+	switch {
+	case err != nil && !isCorrupt(err):
+		return nil, journal.Redact(n, err)
+	case h.Made != nil && h.hasWait(): // its guest is kept, and that bars the repeats
+		return nil, nil
+	case h.Made != nil:
+		return d.cfg.Repeats(ctx, h.Made.AskedBy, n)
+	case o.Started.Standing != nil:
+		return d.cfg.Repeats(ctx, o.Started.SubmittedBy, n)
+	}
+	return nil, nil
+}
+
+// declineRepeats finishes the decline of an order. People must not read that their no came in time if a repeat has begun.
+func (d *Desk) declineRepeats(ctx context.Context, n op.Nonce, by, reason string) error {
+	if a := d.voidRepeats(ctx, n, by, reason); a != nil {
+		progress := "is running"
+		if a.State.Final() {
+			progress = "has run"
+		}
+		return refusalOfVoid(*a, fmt.Sprintf("this order can't run again, but its repeat %s %s", a.Nonce.Short(), progress))
+	}
+
+	if later := d.laterDestroy(ctx, n); later != "" {
+		return refused(reasonRunning, "", "too late: this order can't run again, but order %s has destroyed its guest", later.Short())
+	}
+	return nil
+}
+
+// laterDestroy returns the op, of any caller, that has destroyed an order's guest since its attempt failed; empty if none is known.
+func (d *Desk) laterDestroy(ctx context.Context, n op.Nonce) op.Nonce {
+	o, err := d.loadOp(ctx, n)
+	if err != nil || o.Failed == nil {
+		return ""
+	}
+	return d.opThatDestroyedGuest(ctx, o.Started.Target, o.Failed.At)
+}
