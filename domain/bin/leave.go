@@ -32,11 +32,17 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	if s, marked := g.unmark(l); marked {
 		return s
 	}
+
+	wasMarked := !l.MarkedAt.IsZero() || g.HasOtherMarks(l.Guest.Observed)
 	return record(&MarksRemoved{
-		Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && !l.MarkedAt.IsZero(),
+		Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && wasMarked,
 		Successors: successorsForRecord(l.Successors), AutostartOff: l.barsAutostart() && g.Autostart && !l.Guest.Config.Autostart,
 	})
 }
+
+// HasOtherMarks reports whether a guest's notes have the line of another stay in the recycle bin, such as one that a restored ledger has
+// forgotten. A keep leaves those marks, because they may belong to another installation.
+func (g Guest) HasOtherMarks(seen op.Observed) bool { return seen.InBin != "" && !g.hasBinNote(seen) }
 
 // A removal says what an op must do to give a kept guest its old configuration.
 type removal struct {

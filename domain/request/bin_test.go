@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -508,6 +509,20 @@ func TestKeepLeavesAutostartOffIfDiskIsLost(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestKeepSaysThatTheMarksOfAnotherStayRemain(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.host.Do(func(h *hosttest.Host) { h.Marks.Rejected = errors.New("detected modified configuration") })
+		r := w.request()
+		w.host.Change(105, func(g *op.Observed) { g.InBin, g.Protection = "0123abcd", true })
+
+		got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
+		if err != nil || !strings.Contains(got.Wait.Why, keeper.OtherMarksRemain) {
+			t.Errorf("got %+v, %v", got.Wait, err)
+		}
+		w.wantState(bin.StateKept, "it is still protected")
+	})
 }
 
 // People may have removed the line because they want the guest, and rely on its protection.

@@ -31,6 +31,7 @@ type guestEntry struct {
 	readWanted bool // see bin.Look
 	seenAt     time.Time
 	node       string // where the host has last shown it
+	otherMarks bool   // at the last look: see bin.Guest.HasOtherMarks
 	// historyLost is the result of the last look. It only postpones a new order's day: bin.Next detects the gap.
 	historyLost bool
 	clones      []int     // the VMIDs of the linked clones and other users that hold it back

@@ -82,6 +82,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.seenAt = seen.At
 		entry.node = seen.Node
+		entry.otherMarks = g.HasOtherMarks(seen.Observed)
 		entry.historyLost = seen.HistoryLost != ""
 		if seen.NodeOff != "" && g.State != bin.StateStranded {
 			entry.readWanted = true // after the pause

@@ -51,6 +51,10 @@ func (w *Wait) JustMoved() bool {
 	return w.Cause == bin.MovedByOutage || w.Cause == bin.MovedByApproval || w.Cause == bin.MovedByRelease
 }
 
+// OtherMarksRemain tells people about marks that their keep has left on a guest.
+const OtherMarksRemain = "it still has the recycle bin's marks from another removal, which writ may have forgotten in a restore: " +
+	"remove its protection and the line in its notes in Proxmox VE"
+
 // WaitOf returns the wait of a guest.
 func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	entry := k.shownEntry(ctx, g)
@@ -81,6 +85,9 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		w.Missing = g.Left.Missing
 		if g.Left.Protected {
 			says = append(says, "it is still protected, because people may rely on that")
+		}
+		if entry.otherMarks {
+			says = append(says, OtherMarksRemain)
 		}
 		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText())
 	}
