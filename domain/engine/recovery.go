@@ -141,6 +141,10 @@ func (r *recovery) scan(t *leader.Term, first bool) *scan {
 	r.unparkSettled(t.Context(), pending)
 	r.dropReleased(known, pending)
 
+	if first {
+		r.cfg.Log.Info("recovery is checking the unfinished ops", "count", len(pending))
+	}
+
 	s := newScan()
 	for _, n := range pending {
 		r.startRecovery(t, n, s, first)
@@ -180,6 +184,10 @@ func (r *recovery) startRecovery(t *leader.Term, n op.Nonce, s *scan, first bool
 		defer queued()
 		defer r.release(n)
 		if j := r.jobFor(t, n, read, s, queued); j != nil {
+			if first {
+				r.logFound(j.Job)
+			}
+
 			over := r.makePreemptible(j, n)
 			defer over()
 

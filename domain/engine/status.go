@@ -96,7 +96,30 @@ func (e *Engine) logEnd(l *liveJob) {
 	if a.Outcome == job.Indeterminate || a.Outcome == job.Corrupt {
 		level = slog.LevelError
 	}
+
+	if l.recovery != nil {
+		e.recovery.logEnd(l, level)
+		return
+	}
 	e.cfg.Log.Log(e.running, level, "submission answered",
 		"outcome", a.Outcome.String(), "reason", string(a.Reason), "op_id", a.OpID, "nonce", a.Nonce.Short(),
 		"attempt", a.Attempt, "upid", a.UPID, "detail", a.Detail)
+}
+
+func (r *recovery) logEnd(l *liveJob, level slog.Level) {
+	result := "ended an op"
+	if l.job.Op().State.InFlight() {
+		result = "left an op in flight"
+	}
+
+	a := l.answer
+	r.cfg.Log.Log(r.engine.running, level, "recovery "+result,
+		"outcome", a.Outcome.String(), "op_id", a.OpID, "nonce", a.Nonce.Short(), "attempt", a.Attempt, "upid", a.UPID, "detail", a.Detail)
+}
+
+// logFound logs the state in which recovery has found an op at the start of a term.
+func (r *recovery) logFound(j *job.Job) {
+	o := j.Op()
+	r.cfg.Log.Info("recovery found an unfinished op", "op_id", o.OpID, "nonce", o.Nonce.Short(), "attempt", o.Attempt,
+		"class", string(o.Started.Class), "target", o.Started.Target.String(), "found", o.State.String())
 }
