@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // The values of status --wait.
@@ -41,30 +42,39 @@ func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
 	return nil
 }
 
-// findOrder reads the order with an id, or that of a writ file.
-func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests.Order, error) {
-	if apiclient.IsID(given) {
-		return c.API().Order(ctx, given, "")
+// findOrder reads the order with an id, or that with a writ file's nonce. The writ is nil for an id.
+func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests.Order, *signedop.Unverified, error) {
+	_, writ, err := writfile.ReadWrit(given) // first, because a file may be named after its nonce
+	if err != nil && apiclient.IsID(given) {
+		o, err := c.API().Order(ctx, apiclient.BareID(given), "")
+		return o, nil, err
 	}
-
-	_, writ, err := writfile.ReadWrit(given)
 	if err != nil {
-		return requests.Order{}, console.Usagef("%v. To find the orders of a guest: writ changes --guest GUEST", err)
+		return requests.Order{}, nil, console.Usagef("%v. To find the orders of a guest: writ changes --guest GUEST", err)
 	}
 
 	o, err := c.API().Order(ctx, string(writ.Nonce()), "")
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.NotFound {
-		err = fmt.Errorf("%s hasn't run here, or you may not see it. To run it, use writ submit", given)
+		err = fmt.Errorf("%s hasn't run here, or you may not see it. If it was refused, writ refusals says why. "+
+			"If it was never submitted, use writ submit", given)
 	}
-	return o, err
+	return o, writ, err
 }
 
 // showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
 func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
-	o, err := findOrder(ctx, c, id)
+	o, writ, err := findOrder(ctx, c, id)
 	if err != nil {
 		return err
 	}
+
+	checkDocument := func() error {
+		return writfile.CheckSameDocument(a.Console, writ, o.PayloadSHA256, o.Outcome == request.OutcomeSucceeded)
+	}
+	if err := checkDocument(); err != nil {
+		return err
+	}
+
 	first, shown := o.Version, ""
 	err = poll(ctx, clock.System{}.Wait, func() bool {
 		return (wait == untilEnd && !o.IsOver()) || (wait == untilChange && o.Version == first && o.Phase != request.PhaseEnded)
@@ -79,6 +89,9 @@ func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait strin
 		}
 		return err
 	})
+	if err == nil {
+		err = checkDocument() // another document may have claimed the nonce during the wait
+	}
 	if err == nil {
 		err = a.Show(o, func(w io.Writer) { orderStatusText(w, &o.Status) })
 	}

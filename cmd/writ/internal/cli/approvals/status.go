@@ -61,7 +61,8 @@ Exit codes with an id:
   0  it has succeeded
   1  the service could not be asked, or doesn't know the order
   3  it is waiting or running
-  5  it has ended without running, or is stranded
+  5  it has ended without running, or is stranded, or the file's nonce belongs
+     to another document
   7  it has failed`,
 		Args: func(cmd *cobra.Command, args []string) error { return checkOrderArgs(cmd, args, wait) },
 		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
