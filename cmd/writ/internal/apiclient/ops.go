@@ -70,7 +70,7 @@ func (c *Client) FindNonce(ctx context.Context, given string) (op.Nonce, error) 
 }
 
 // streamName matches the name of a stream with an id, whole or as writ shortens it. A guest called op-20261123 doesn't match.
-var streamName = regexp.MustCompile(`^(?:op|request|standing|settling|delay|obstacles)-([0-9a-f]{32,}|[0-9a-f]{8,}…)[.,:]*$`)
+var streamName = regexp.MustCompile(`^(?:op|no|request|standing|settling|delay|obstacles)-([0-9a-f]{32,}|[0-9a-f]{8,}…)[.,:]*$`)
 
 // BareID returns an id without the spaces, the punctuation and the stream's prefix that people copy along with it.
 func BareID(given string) string {
