@@ -42,7 +42,7 @@ const (
 	TaskHold FaultKind = "task-hold"
 	// TaskDelay makes the stage take Delay.
 	TaskDelay FaultKind = "task-delay"
-	// TaskFail ends the task with Text.
+	// TaskFail ends the task with Text, or else with "simulated failure".
 	TaskFail FaultKind = "task-fail"
 	// TaskKill kills the worker: no verdict, "unexpected status".
 	TaskKill FaultKind = "task-kill"

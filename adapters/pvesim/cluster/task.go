@@ -216,7 +216,7 @@ func (t *Task) applyFaults(st Stage) {
 	case TaskDelay:
 		t.slow = in.Fault.Delay
 	case TaskFail:
-		t.failAt(st, in.Fault.Text)
+		t.failAt(st, cmp.Or(in.Fault.Text, "simulated failure"))
 	default:
 		t.Kill()
 	}

@@ -27,9 +27,36 @@ POST /sim/faults, /sim/upgrade ({"release": "9.3"}) and /sim/options ({"next-id"
 It has no authentication, so keep it on loopback.
 
 With --dir it writes the files that clients need to a folder, which writ init --pvesim reads.
-Started again with the same folder, it uses the same address, and all guests exist again.`,
+Started again with the same folder, it uses the same address, and all guests exist again.
+
+POST /sim/faults takes a JSON object with a kind, and returns its id. A fault occurs once, or as
+often as times says (-1: always). GET /sim/faults counts the hits of each fault.
+POST /sim/faults/ID/release ends a fault, and continues what it holds.
+
+Faults of tasks, selected by vmid, task_type, node and stage (default: the first). A destroy has
+stages such as start, lock, check, free:0 (its first disk) and unlink. An unknown stage never hits.
+  task-fail      the task fails, with an optional text
+  task-hold      the task waits until it is released
+  task-delay     the stage takes as long as delay, such as "30s"
+  task-kill      the task dies without a result
+  task-forget    the host forgets the task once it has ended
+
+Faults of requests, selected by method, node and path, such as "/nodes/*/qemu/100":
+  answer         the host replies with status. With "after": true, it runs the request first
+  cut            the connection breaks. With "after": true, only the reply is lost
+  hold           the request waits at a point: arrival, queue, fork, lock or reply
+  repeat         the request arrives a second time, after delay
+  active-lock    the task runs, but the reply is 500
+  no-worker      the task is listed but does nothing, and the reply is 500
+  bad-upid       the reply has text in place of the task's id
+
+Faults of volumes, selected by volume, such as "*vm-100-disk-0":
+  volume-stuck   removing the volume fails, with an optional text
+  volume-busy    the volume is in use, so only its snapshots can be removed
+  snapshot-held  ZFS holds the snapshot that the member snapshot names`,
 		Example: `  writ pvesim --dir sim --nodes pve1,pve2 --guests 5
-  curl -s http://127.0.0.1:PORT/sim/guests          # with --http`,
+  curl -s http://127.0.0.1:PORT/sim/guests          # with --http
+  curl -s http://127.0.0.1:PORT/sim/faults -d '{"kind":"task-fail","vmid":100}'`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("listen") && !f.ListenEach && dir != "" {
