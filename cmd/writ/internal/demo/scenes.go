@@ -20,7 +20,7 @@ import (
 func allScenes() []scene {
 	return []scene{
 		sceneUndone(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(),
-		sceneReused(), sceneCrash(), sceneAccount(), sceneOtherClasses(), sceneReaders(),
+		sceneReused(), sceneCrash(), sceneAccount(), sceneOtherClasses(), sceneRetried(), sceneReaders(),
 	}
 }
 

@@ -123,7 +123,7 @@ func (w *world) startCluster() error {
 	}
 	w.sim = sim
 	w.onClose(func() error { sim.Close(); return nil })
-	for i, name := range []string{"build-7", "web-3", "cache-2", "", "sandbox"} {
+	for i, name := range []string{"build-7", "web-3", "cache-2", "", "sandbox", "batch-4"} {
 		if name == "" {
 			continue // 107 is for the incident's controller
 		}
