@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"crypto/ed25519"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,5 +49,10 @@ func TestSubmitAcceptsWritFile(t *testing.T) {
 	wantStatus(t, s.do(file), 422)
 	if n := len(s.engine.submissions()); n != 1 {
 		t.Errorf("%d submissions, want the one", n)
+	}
+
+	file.header["Content-Type"] = "application/x-www-form-urlencoded" // curl's default
+	if p := problemOf(t, s.do(file)); p.Status != 415 || !strings.Contains(p.Detail, "application/vnd.writ+json") {
+		t.Errorf("got %d and %q, want 415 and the media type of a writ", p.Status, p.Detail)
 	}
 }

@@ -186,11 +186,11 @@ const writType = "application/vnd.writ+json"
 // bufferWrit buffers the body of a submission, which may be a writ file. The intent then comes from the writ.
 func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != writType {
+	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && kind == "application/json" {
 		a.BufferBody(ctx, next)
 		return
 	}
-	envelope, p := route.ReadBody(w, r, writType)
+	envelope, p := route.ReadBody(w, r, writType, "application/json") // a 415 names both
 	if p != nil {
 		w.Header().Set("Connection", "close")
 		route.SendProblem(w, p, a.Log)
