@@ -45,7 +45,7 @@ const views = {
 
 // Which link of the navigation a view belongs to.
 const partOf = {
-  op: 'ops', guest: 'ops', record: 'ops', ask: '', settle: '', request: '', together: '', freeze: '', people: 'you',
+  op: 'ops', guest: 'ops', ask: '', settle: '', request: '', together: '', freeze: '', people: 'you',
   enrol: 'you',
 };
 
@@ -174,7 +174,7 @@ function frame(part) {
   const reads = session?.scopes.includes('read');
   parts.hidden = !session;
   for (const link of parts.children) {
-    link.hidden = link.hash === '#/ops' ? !reads : link.hash === '#/bin' && !session?.recycle_bin && part !== 'bin';
+    link.hidden = ['#/ops', '#/record'].includes(link.hash) ? !reads : link.hash === '#/bin' && !session?.recycle_bin && part !== 'bin';
     mark(link, link.hash.slice(2) === part);
   }
   who.hidden = !session;

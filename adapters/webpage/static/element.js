@@ -4,7 +4,7 @@
 
 import { visible } from './order/text.js';
 
-const drawn = new Set(['svg', 'use', 'path', 'rect', 'title']);
+const drawn = new Set(['svg', 'use', 'path', 'rect', 'title', 'g', 'text']);
 
 // element makes an element: element('a', {href: '#/ops', class: 'x'}, 'All ', count, ' operations').
 // Attributes that are undefined, null or false are left out. A function is a listener, under a name

@@ -91,10 +91,10 @@ export const storyOfRequest = (request, reason) => [
   ...request.set_aside_at ? [{ at: request.set_aside_at, key: 'set aside', text: 'It was put into the recycle bin.' }] : [],
 ].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
 
-// story shows lines under the days on which they happened.
-export function story(lines) {
+// story shows lines under the days on which they happened. It only names a single day with `dated`.
+export function story(lines, dated = false) {
   return byDay(lines, line => line.at).map(([day, of], _, days) => [
-    days.length > 1 && element('h3', { key: day }, day),
+    (dated || days.length > 1) && element('h3', { key: day }, day),
     element('ol', { class: 'story', key: `on ${day}` }, of.map(({ at, key, text, exact, colour }) => element('li', { key, class: colour },
       time(at, 'seconds'), element('div', {}, colour === 'final' ? element('b', {}, text) : text, exact && element('code', {}, exact))))),
   ]);

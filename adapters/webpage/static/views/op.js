@@ -2,12 +2,15 @@
 
 import { element, icon, renew } from '../element.js';
 import { textOf } from '../api.js';
+import { storyByAttempt } from '../attempts.js';
+import { eventList } from '../events.js';
+import { stateMachine } from '../machine.js';
 import { backupFact, backupOf, factList, openInHost } from '../facts.js';
 import { decodeObstacle, differenceOf } from '../phrases.js';
 import { repeatNote } from '../repeat.js';
 import { unknownText } from '../rows.js';
 import { withReadersTimes } from '../time.js';
-import { story, storyOf, storyOfRequest } from '../story.js';
+import { storyOfRequest } from '../story.js';
 import { capital, fullStop, isBlocked, isKept, isRetried, named, nameNow, newsText, plain, targetText, whyText } from '../words.js';
 
 const over = ['succeeded', 'failed', 'voided'];
@@ -20,7 +23,8 @@ export async function show(place, [nonce], context) {
     throw problem;
   });
   const left = request && backupOf(request.plan);
-  let before, log, verified = false, redraw;
+  const logs = new Map(); // by task, because each attempt has its own
+  let before, verified = false, redraw;
   const repeat = repeatNote(context, () => redraw(), look);
 
   await context.follow(look);
@@ -67,11 +71,12 @@ export async function show(place, [nonce], context) {
     before = headline;
     context.title(headline);
     // The log is loaded when the reader opens it.
+    const log = logs.get(op.upid);
     const taskLog = () => element('details', {
-      key: 'log', ontoggle: async event => {
+      key: `log ${op.upid}`, ontoggle: async event => {
         if (!event.target.open || log) return;
-        log = await get(`/v1/ops/${encodeURIComponent(nonce)}/log`).then(({ lines }) => lines.join('\n'), textOf);
-        if (!context.signal.aborted) draw(answer, waiting);
+        logs.set(op.upid, await get(`/v1/ops/${encodeURIComponent(nonce)}/log`).then(({ lines }) => lines.join('\n'), textOf));
+        if (!context.signal.aborted) redraw();
       },
     }, element('summary', {}, 'Task log'),
     element('p', {},
@@ -85,8 +90,10 @@ export async function show(place, [nonce], context) {
         repeat(answer.status),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
           answer.events_omitted > 0 && element('p', { class: 'under' }, `${answer.events_omitted} older events are left out.`),
-          story([...request ? storyOfRequest(request, Boolean(whyText(op))) : [], ...storyOf(events, isKept(op))]))),
+          storyByAttempt(request ? storyOfRequest(request, Boolean(whyText(op))) : [], events, isKept(op)),
+          eventList(events))),
       element('aside', {},
+        !op.corrupt && stateMachine(events, blocked),
         (op.target?.guest || op.upid) && element('section', { key: 'left' },
           request && op.target?.guest && op.state === 'succeeded' && [
             element('h2', {}, 'What is left'),

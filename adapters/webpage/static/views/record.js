@@ -1,8 +1,9 @@
-// The record: whether it is sound, its alarms, and how anybody can check it.
+// The record: whether it is sound, its alarms and lists, and how anybody can check it.
 
 import { element, icon, renew } from '../element.js';
 import { getText, textOf } from '../api.js';
 import { factList, stateText } from '../facts.js';
+import { isMoving, ledgerSections, readLedger } from '../ledger.js';
 import { countText, fullStop, plain, targetText } from '../words.js';
 import { spanText, time } from '../time.js';
 
@@ -13,16 +14,17 @@ export async function show(place, _params, context) {
   const scope = { first: '', last: '', vmid: '' };
   context.title('The record');
   await context.follow(async () => {
-    const [recovery, recorded, figures] = await Promise.all([
-      context.get('/v1/recovery'), context.get('/v1/audit/alarms'), getText('/metrics', { signal: context.signal }),
+    const [ledger, recorded, figures] = await Promise.all([
+      readLedger(context.get), context.get('/v1/audit/alarms'), getText('/metrics', { signal: context.signal }),
     ]);
-    state = { recovery, recorded, notices: noticesOf(figures) };
+    state = { ledger, recorded, notices: noticesOf(figures) };
     draw();
-    return false;
+    return isMoving(ledger);
   });
 
   function draw() {
-    const alarms = alarmsOf(state.recovery);
+    const { recovery } = state.ledger;
+    const alarms = recovery.problem ? [] : alarmsOf(recovery);
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, report ? headlineOf(report) : 'The record'),
@@ -36,7 +38,8 @@ export async function show(place, _params, context) {
           element('p', { class: 'after' },
             element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running },
               running ? 'Reading it…' : report ? 'Check it again' : 'Check it now'))),
-        element('section', { key: 'alarms' }, element('h2', {}, 'Alarms'), alarmList(state.recorded, alarms.length)),
+        element('section', { key: 'alarms' }, element('h2', {}, 'Alarms'), alarmList(state.recorded, alarms.length, recovery.problem)),
+        ledgerSections(state.ledger),
         element('section', { key: 'report' }, element('h2', {}, 'A report for auditors'),
           element('p', {},
             'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. ' +
@@ -109,8 +112,9 @@ function verdict(report) {
   ];
 }
 
-// alarmList shows the newest alarms on record. present is the number of those at the top of the page.
-function alarmList({ count, newest }, present) {
+// alarmList shows the newest alarms on record. present is the number of those at the top of the page, unless a problem hides them.
+function alarmList({ count, newest }, present, problem) {
+  if (count === 0 && problem) return element('p', {}, 'None is on record, but the current ones can’t be read.');
   if (count === 0) return element('p', {}, present > 0 ? 'Only those at the top of this page.' : 'None.');
   return [
     element('ul', { class: 'plain' },

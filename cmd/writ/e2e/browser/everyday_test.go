@@ -5,6 +5,7 @@ package browser
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +18,13 @@ import (
 // usesEverydayWords checks what a page shows without a click.
 func (p *person) usesEverydayWords(name string) {
 	p.t.Helper()
-	for line := range strings.Lines(p.reads()) {
+	// These parts show engineers the ledger's own names.
+	technical := get[[]string](p, `[...document.querySelectorAll('.machine text, .events, .ledger')]
+		.flatMap(e => (e.innerText ?? e.textContent).split('\n'))`)
+	for line := range strings.SplitSeq(p.reads(), "\n") {
+		if slices.Contains(technical, line) {
+			continue
+		}
 		if jargon.MatchString(line) || writtest.RawTime.MatchString(line) {
 			p.t.Errorf("%s is not in everyday words: %s", name, line)
 		}

@@ -68,6 +68,19 @@ func TestReadmePictures(t *testing.T) {
 	alice.isPictured("bin")
 }
 
+func TestReadmePicturesOfAnOp(t *testing.T) {
+	if *picturesDir == "" {
+		t.Skip("pictures: -pictures DIR")
+	}
+	s := startSiteWithTerminal(t, "alice")
+	alice := s.signsIn("alice")
+	s.Service.Engine.RunSignedJob(t.Context(), s.failsOnce(alice, "storage timed out"))
+	alice.sees("web-3 was destroyed", "Attempt 2 took")
+
+	alice.resizes(emulation.SetDeviceMetricsOverrideParams{Width: 1200, Height: 866, DeviceScaleFactor: 1.5})
+	alice.isPictured("op")
+}
+
 // isOnAPhone emulates a phone's screen.
 func (p *person) isOnAPhone() {
 	p.t.Helper()

@@ -27,6 +27,7 @@ func TestWhatThePageSays(t *testing.T) {
 	node := slowtest.Program(t, "node")
 	known, err := json.Marshal(map[string]any{
 		"classes": class.Names(),
+		"machine": stateMachine(),
 		"written": writtenPhrases(),
 		"events": []string{
 			op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded,
@@ -50,6 +51,19 @@ func TestWhatThePageSays(t *testing.T) {
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+// stateMachine returns the states and transitions that the page's machine.js must draw.
+func stateMachine() map[string]any {
+	var transitions []map[string]string
+	for _, from := range op.States() {
+		for _, on := range op.Triggers() {
+			if to, err := op.Transition(from, on); err == nil {
+				transitions = append(transitions, map[string]string{"from": from.String(), "on": string(on), "to": to.String()})
+			}
+		}
+	}
+	return map[string]any{"states": op.States(), "transitions": transitions}
 }
 
 // writtenPhrases returns the texts of the service that the page's phrases.js reads.

@@ -1,0 +1,152 @@
+// The lists of "The record": the recovery queue, applied keys, refused writs and projections.
+
+import { textOf } from './api.js';
+import { durationText } from './attempts.js';
+import { element } from './element.js';
+import { stateText } from './facts.js';
+import { time } from './time.js';
+import { capital, fullStop, orderText, plain } from './words.js';
+
+/**
+ * @typedef {{class?: string, target?: object, name?: string}} Order
+ * @typedef {{nonce?: string, state?: string, attempt: number, since?: string, corrupt?: string}} OpState
+ * @typedef {OpState & Order & {waits_for: string, indeterminate: boolean}} Queued
+ * @typedef {OpState & {applied: boolean, status?: Order}} Spent
+ * @typedef {{class?: string, target?: string}} Claim
+ * @typedef {{position: number, at: string, reason?: string, detail?: string, caller?: string, claimed?: Claim, count?: number}} Refusal
+ * @typedef {{name: string, purpose: string, state: string, position: number, lag_seconds?: number, percent?: number,
+ *   last_error?: string}} Projection
+ * @typedef {{problem?: Error, caught_up?: boolean, incomplete?: string[], next?: string}} Answer
+ */
+
+/**
+ * @typedef {object} Ledger
+ * @property {Answer & {ops?: Queued[]}} recovery
+ * @property {Answer & {nonces?: Spent[]}} applied
+ * @property {Answer & {refusals?: Refusal[]}} refused
+ * @property {Answer & {projections?: Projection[], ledger_position?: number}} views
+ */
+
+const newestShown = 5;
+const queuedShown = 20;
+
+/**
+ * readLedger reads all four lists. One that fails, as it does while its view is being built, doesn't hide the others.
+ * @param {(path: string) => Promise<object>} get
+ * @returns {Promise<Ledger>}
+ */
+export async function readLedger(get) {
+  const paths = ['/v1/recovery', `/v1/applied?limit=${newestShown}`, `/v1/refusals?limit=${newestShown}`, '/v1/projections'];
+  const [recovery, applied, refused, views] = await Promise.all(paths.map(path => get(path).catch(problem => ({ problem }))));
+  return { recovery, applied, refused, views };
+}
+
+/**
+ * isMoving reports whether the lists may soon change without a new event.
+ * @param {Ledger} ledger
+ */
+export const isMoving = ledger => Object.values(ledger).some(answer => answer.problem || answer.caught_up === false) ||
+  Boolean(ledger.recovery.ops?.length || ledger.views.projections?.some(p => p.state !== 'current'));
+
+/** @param {Ledger} ledger */
+export function ledgerSections({ recovery, applied, refused, views }) {
+  const queued = recovery.ops ?? [];
+  return [
+    section('Recovery queue', recovery, {
+      about: 'Operations in flight, oldest first. After a crash, writ continues with these.',
+      rows: queued.slice(0, queuedShown).map(queuedRow),
+      empty: 'Nothing is in flight.',
+      rest: queued.length > queuedShown && 'writ recovery ls',
+    }),
+    section('Applied keys', applied, {
+      about: 'The newest orders that have run, or can’t run any more.',
+      rows: applied.nonces?.map(spentRow),
+      rest: applied.next && 'writ applied',
+    }),
+    section('Refused writs', refused, {
+      about: 'Newest first. A refused writ’s target is only its sender’s claim.',
+      rows: refused.refusals?.map(refusalRow),
+      rest: refused.next && 'writ refusals',
+    }),
+    section('Projections', views, {
+      about: `Lists that are computed from the events. The record’s newest position is ${views.ledger_position ?? 'unknown'}.`,
+      rows: views.projections?.map(projectionRow),
+    }),
+  ];
+}
+
+/**
+ * @param {string} title
+ * @param {Answer} answer
+ * @param {{about: string, rows?: Element[], empty?: string, rest?: string | false}} list rest is the command that shows more
+ */
+function section(title, answer, { about, rows = [], empty = 'None yet.', rest }) {
+  const doubts = (answer.incomplete ?? []).map(fullStop);
+  if (answer.problem) doubts.push(`This list can’t be read now. ${textOf(answer.problem)}`);
+  if (answer.caught_up === false) doubts.push('This list is behind the record, so rows may be missing.');
+
+  return element('section', { key: title, class: 'ledger' }, element('h2', {}, title),
+    element('p', { class: 'under' }, about),
+    doubts.length > 0 && element('p', { class: 'note look' }, doubts.join(' ')),
+    rows.length > 0 ? element('ul', { key: 'rows' }, rows) : doubts.length === 0 && element('p', {}, empty),
+    rest && element('p', { class: 'more under' }, 'For the rest, run ', element('code', {}, rest), '.'));
+}
+
+/** @param {{key: unknown, title: unknown, about: unknown, state: unknown, small: unknown}} parts */
+const row = ({ key, title, about, state, small }) => element('li', { key },
+  element('b', {}, title), element('div', {}, state), element('small', {}, about), element('small', {}, small));
+
+/**
+ * @param {string | undefined} nonce
+ * @param {Order | undefined} order
+ */
+function opLink(nonce, order) {
+  const text = order?.class ? orderText(order) : `Operation ${nonce?.slice(0, 8) ?? 'without an id'}`;
+  return nonce ? element('a', { href: `#/op/${nonce}` }, text) : text;
+}
+
+/** @param {Queued} op */
+const queuedRow = op => row({
+  key: op.nonce,
+  title: opLink(op.nonce, op),
+  about: op.corrupt ? fullStop(op.corrupt)
+    : `Attempt ${op.attempt}. ${op.indeterminate ? 'Its outcome is unknown. ' : ''}Waiting for ${plain(op.waits_for)}.`,
+  state: op.corrupt ? stateText('harm', 'unreadable') : stateText('look', op.state),
+  small: op.since && time(op.since),
+});
+
+/** @param {Spent} op */
+function spentRow(op) {
+  const isHarm = op.corrupt || op.state === 'failed';
+  return row({
+    key: op.nonce,
+    title: opLink(op.nonce, op.status),
+    about: [element('code', {}, op.nonce?.slice(0, 8)), op.attempt > 1 && `, after ${op.attempt} attempts`],
+    state: stateText(isHarm ? 'harm' : op.applied ? 'final' : 'quiet', op.corrupt ? 'unreadable' : op.state),
+    small: op.since && time(op.since),
+  });
+}
+
+/** @param {Refusal} refusal */
+function refusalRow({ position, at, reason, detail, caller, claimed, count }) {
+  const claim = [claimed?.class, claimed?.target].filter(Boolean).join(' of ');
+  return row({
+    key: position,
+    title: count ? `${count.toLocaleString('en')} more` : claim || 'No readable target',
+    about: count ? 'Only counted, without caller or target.' : [caller && `Sent by ${caller}. `, detail && fullStop(detail)],
+    state: stateText('quiet', reason ?? 'counted'),
+    small: time(at),
+  });
+}
+
+/** @param {Projection} projection */
+function projectionRow({ name, purpose, state, position, lag_seconds: lag = 0, percent, last_error: error }) {
+  const colour = { current: 'safe', failing: 'harm' }[state] ?? 'look';
+  return row({
+    key: name,
+    title: name,
+    about: [`${capital(purpose)}.`, error && ` Last error: ${error}`],
+    state: stateText(colour, percent === undefined ? state : `${state}, ${percent}%`),
+    small: [`at ${position}`, lag > 0 && `, lag ${durationText(Math.round(lag * 1000))}`],
+  });
+}
