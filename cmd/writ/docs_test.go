@@ -169,11 +169,7 @@ func TestReadmeCommands(t *testing.T) {
 	if lines.Text() != done {
 		t.Fatalf("a command has failed:\n%s", said.String())
 	}
-	for i, printed := range strings.Split(said.String(), endOfStep+"\n")[:len(outputs)] {
-		if !shortenedForm(outputs[i]).MatchString(printed) {
-			t.Errorf("step %d prints\n%s\nand the README shows\n%s", i+1, printed, outputs[i])
-		}
-	}
+	checkOutputs(t, said.String(), outputs)
 	checkDestroyedOnce(t, filepath.Join(dir, "sim"))
 
 	if _, err := io.WriteString(in, theEnd+"\nwait\n"); err != nil {
@@ -185,6 +181,16 @@ func TestReadmeCommands(t *testing.T) {
 	}
 	if err := shell.Wait(); err != nil {
 		t.Error(err)
+	}
+}
+
+// checkOutputs compares what each step of a walk has printed with what its page shows.
+func checkOutputs(t *testing.T, said string, outputs []string) {
+	t.Helper()
+	for i, printed := range strings.Split(said, endOfStep+"\n")[:len(outputs)] {
+		if !shortenedForm(outputs[i]).MatchString(printed) {
+			t.Errorf("step %d prints\n%s\nand the page shows\n%s", i+1, printed, outputs[i])
+		}
 	}
 }
 
@@ -200,13 +206,17 @@ func shortenedForm(shown string) *regexp.Regexp {
 
 const endOfStep = "the step is done"
 
-// readmesWalk returns the commands of the README's walk, and the output that it shows for each step. The commands have to work where
-// people paste them: zsh, unless told otherwise, takes a comment for arguments.
 func readmesWalk(t *testing.T) (walk string, outputs []string) {
 	t.Helper()
 	_, section, _ := strings.Cut(read(t, filepath.Join(repository, "README.md")), "\n## Walk through it\n")
 	section, _, _ = strings.Cut(section, "\n## ")
+	return stepsIn(t, section)
+}
 
+// stepsIn returns the commands of a walk, and the output that it shows for each step. The commands have to work where
+// people paste them: zsh, unless told otherwise, takes a comment for arguments.
+func stepsIn(t *testing.T, section string) (walk string, outputs []string) {
+	t.Helper()
 	var commands strings.Builder
 	for _, step := range regexp.MustCompile("(?s)```\n(.*?)```\n\n```text\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		commands.WriteString(step[1] + "echo " + endOfStep + "\n")
@@ -214,7 +224,7 @@ func readmesWalk(t *testing.T) (walk string, outputs []string) {
 	}
 	walk = commands.String()
 	if len(outputs) == 0 || strings.Count(section, "```") != 4*len(outputs) {
-		t.Fatal("each step of the README's walk must be followed by its output")
+		t.Fatal("each step of a walk must be followed by its output")
 	}
 
 	for line := range strings.Lines(walk) {

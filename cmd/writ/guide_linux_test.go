@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -20,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -82,6 +84,34 @@ func impatientProxy(t *testing.T, service string) string {
 	return proxy.URL
 }
 
+// ownInstallation ends the part of the guide that runs on the simulator.
+const ownInstallation = "\n## On your own installation\n"
+
+func TestSubmitSubscribeQueryOnTheSimulator(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	needTools(t, "bash", "curl")
+	guide, _, _ := strings.Cut(read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md")), ownInstallation)
+	walk, outputs := stepsIn(t, guide)
+	listen := porttest.Free(t)
+	walk = strings.NewReplacer("127.0.0.1:7426", porttest.Free(t), "127.0.0.1:7420", listen).Replace(walk)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // the guide's loops have no limit
+	defer cancel()
+	shell := exec.CommandContext(ctx, "bash", "-e")
+	shell.Dir = t.TempDir()
+	shell.Env = append(os.Environ(), config.ListenVariable+"="+listen)
+	shell.Stdin = strings.NewReader("trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n" + walk)
+	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) }
+	shell.WaitDelay = 10 * time.Second
+	said, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+
+	checkOutputs(t, string(said), outputs)
+}
+
 func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	needTools(t, "bash", "curl", "timeout", "openssl", "node")
@@ -97,10 +127,12 @@ func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 	})
 }
 
-// followProgramsGuide pastes the guide. It runs a program in place of one printed command, and leaves out the other language's.
+// followProgramsGuide pastes the guide's last part. It runs a program in place of one printed command,
+// and leaves out the other language's.
 func followProgramsGuide(t *testing.T, printed, program string, subscribe []string) {
 	t.Helper()
 	guide := read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md"))
+	_, guide, _ = strings.Cut(guide, ownInstallation)
 	inNode, subscriber := read(t, filepath.Join(repository, "docs/examples/order-node/order.mjs")), strings.Join(subscribe, " ")
 	authority := filepath.Join(makeSecrets(t), "ca.crt")
 	s := newLonelySite(t, "--no-guest=false", "--recycle-bin", "1s")
@@ -130,8 +162,9 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 			said += paste(s, snippet[2])
 		}
 	}
+	said += paste(s, "sudo writ audit verify")
 	const results = `(?s)ended succeeded.*esdb://reader:.*writ-first-order \(\d+\) was destroyed at the request of alice, approved by alice\n` +
-		`.*caught up.*"attention".*"outcome":"succeeded".*\nSOUND: `
+		`.*caught up.*\nSOUND: `
 	if !regexp.MustCompile(results).MatchString(said) {
 		t.Errorf("got\n%s", said)
 	}
