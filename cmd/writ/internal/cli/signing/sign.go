@@ -52,7 +52,7 @@ Nothing happens until it is submitted, and everyone who has the file can do that
 VMIDs and the names of volumes, snapshots and devices can be reused within seconds, so the writ
 also describes the target. The description is read from the host: that of --config (default:
 writ.yaml in this folder, or /etc/writ/writ.yaml), or of --url with a token. Offline, give --node
-and the --expect-... flags. docs/classes.md lists what each class must expect.
+and the --expect-... flags. If one is missing, the error names it.
 
 To sign elsewhere, such as with a key on a FIDO token or on another machine:
 
