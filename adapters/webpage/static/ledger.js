@@ -49,7 +49,7 @@ export const isMoving = ledger => Object.values(ledger).some(answer => answer.pr
   Boolean(ledger.recovery.ops?.length || ledger.views.projections?.some(p => p.state !== 'current'));
 
 /** @param {Ledger} ledger */
-export function ledgerSections({ recovery, applied, refused, views }) {
+export function ledgerSections({ recovery, applied, refused }) {
   const queued = recovery.ops ?? [];
   return [
     section('Recovery queue', recovery, {
@@ -68,12 +68,14 @@ export function ledgerSections({ recovery, applied, refused, views }) {
       rows: refused.refusals?.map(refusalRow),
       rest: refused.next && 'writ refusals',
     }),
-    section('Projections', views, {
-      about: `Lists that are computed from the events. The record’s newest position is ${views.ledger_position ?? 'unknown'}.`,
-      rows: views.projections?.map(projectionRow),
-    }),
   ];
 }
+
+/** @param {Ledger} ledger */
+export const projectionSection = ({ views }) => section('Projections', views, {
+  about: `Lists that are computed from the events. The record’s newest position is ${views.ledger_position ?? 'unknown'}.`,
+  rows: views.projections?.map(projectionRow),
+});
 
 /**
  * @param {string} title

@@ -3,7 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { getText, textOf } from '../api.js';
 import { factList, stateText } from '../facts.js';
-import { isMoving, ledgerSections, readLedger } from '../ledger.js';
+import { isMoving, ledgerSections, projectionSection, readLedger } from '../ledger.js';
 import { countText, fullStop, plain, targetText } from '../words.js';
 import { spanText, time } from '../time.js';
 
@@ -55,6 +55,7 @@ export async function show(place, _params, context) {
           element('p', { class: 'after' },
             element('code', { class: 'command' },
               'writ audit export --out record.jsonl\nwrit audit verify --export record.jsonl'))),
+        projectionSection(state.ledger),
         state.notices.length > 0 && element('section', {}, element('h2', {}, 'Notices'),
           factList(state.notices.map(n => [n.recipient, noticeText(n)])))));
   }
