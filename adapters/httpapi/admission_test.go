@@ -82,7 +82,9 @@ func wantAdmitted(t *testing.T, l *pipes, caller string, calls ...call) {
 	t.Helper()
 	for _, c := range calls {
 		began := time.Now()
-		status := sendAs(l.dial(), caller, c)
+		conn := l.dial()
+		status := sendAs(conn, caller, c)
+		_ = conn.Close()
 
 		want := http.StatusOK
 		if c.method == http.MethodPost {

@@ -46,7 +46,6 @@ type Conn struct {
 
 	// limiter.mu guards the fields below.
 	known      bool      // an authenticated caller has used this connection
-	answered   bool      // a request has ended
 	requests   int       // requests in progress
 	lastActive time.Time // when it was accepted, or a request last began or ended
 
@@ -90,14 +89,14 @@ func (b *LimitedListener) enter(p *Conn) (entered bool, spare *Conn) {
 		return true, nil
 	}
 	spare = b.evictable()
-	isNew := spare != nil && !spare.answered && time.Since(spare.lastActive) < shedGrace
-	if isNew && time.Since(b.lastShed) < shedGrace {
-		return false, nil // connections are closing anyway, and an eviction could hit a no that hasn't been read yet
+	isActive := spare != nil && time.Since(spare.lastActive) < shedGrace
+	if isActive && time.Since(b.lastShed) < shedGrace {
+		return false, nil // connections are closing anyway, and an eviction could hit a no that is unread, or its unsent answer
 	}
 	return false, spare
 }
 
-// shedGrace is how long a new connection is safe from eviction while others are being shed.
+// shedGrace is how long an active connection is safe from eviction while others are being shed.
 const shedGrace = 2 * time.Second
 
 // shed reports whether the connection of a caller that is over its limit should end with the response. It should if the listener is
@@ -232,7 +231,6 @@ func (p *Conn) CountRequest(n int) {
 	}
 	p.limiter.mu.Lock()
 	p.requests += n
-	p.answered = p.answered || n < 0
 	p.lastActive = time.Now()
 	p.limiter.mu.Unlock()
 	if n < 0 {
