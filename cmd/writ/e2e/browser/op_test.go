@@ -27,7 +27,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 		"DELETE /nodes/pve1/qemu/105", "UPID:pve1:", nonce, "writ audit why "+nonce[:8],
 	)
 	alice.clicks("Task log")
-	alice.sees("Proxmox VE logged nothing.") // the simulated one
+	alice.sees("TASK OK")
 	alice.looks("done")
 
 	s.signs(alice.asksWhy(106, "OPS-124: <i>too old</i>"), alice)
