@@ -80,7 +80,13 @@ func TestCurrentViewEqualsRebuiltViewAtAnyLag(t *testing.T) {
 	}
 
 	for _, p := range []projections.Projection{
-		appliedkeys.View{}, new(attempts.Announced), guests.View{}, keyview.View{}, new(recoveryqueue.Queue), requests.View{}, status.View{},
+		appliedkeys.View{},
+		new(attempts.Announced),
+		guests.View{},
+		keyview.View{},
+		new(recoveryqueue.Queue),
+		requests.View{},
+		status.View{},
 		refusalview.View{},
 	} {
 		var positions []eventstore.Position
