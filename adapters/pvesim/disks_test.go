@@ -238,7 +238,11 @@ func TestStorageWithoutItsPool(t *testing.T) {
 		"thick": "no such volume group 'vg1'",
 		"thin":  "no such logical volume vg1/data",
 	} {
-		check(t, store, r.call("GET", content+store+"/content", admin, "").Reason, want)
+		listed := want
+		if store == "thick" {
+			listed = "OK" // and empty
+		}
+		check(t, store, r.call("GET", content+store+"/content", admin, "").Reason, listed)
 		check(t, store+": delete", r.exit(r.upid("DELETE", content+store+"/content/vm-105-disk-0", admin)), want)
 	}
 }

@@ -19,6 +19,7 @@
 //   - a disk that a destroy leaves behind: [Sim.EditStorage] with Disabled or Offline, or [FaultVolumeStuck]
 //   - a removal that fails after the volume's snapshots are gone: [cluster.VolumeBusy] on LVM-thin, ZFS or RBD
 //   - ZFS: [Sim.AddZFS]; a hold: [cluster.SnapshotHeld]; a pool that isn't imported: [Sim.EditStorage] with Offline
+//   - an NFS server that doesn't answer: [Sim.EditStorage] with Silent
 //   - thin volumes that no storage lists: [Sim.AddDiskPool] with Volumes and Used
 //   - a full /etc/pve/user.cfg: [Sim.FillUserConfig]
 //   - a listed task that never began: [FaultNoWorker]

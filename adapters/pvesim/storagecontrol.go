@@ -17,7 +17,7 @@ func (s *Sim) AddStorage(st Storage) { s.clock.Do(func() { s.putStorage(st) }) }
 
 // putStorage defines a storage. Nodes report nothing about one that goes off, and the cluster keeps their last report for five minutes.
 func (s *Sim) putStorage(st Storage) {
-	if old := s.storages.Stores[st.ID]; old != nil && !old.Offline && st.Offline {
+	if old := s.storages.Stores[st.ID]; old != nil && !old.Offline && !old.Silent && (st.Offline || st.Silent) {
 		old.ListedUntil = s.clock.Now().Add(5 * time.Minute)
 	}
 	s.storages.AddStorage(st)

@@ -60,15 +60,15 @@ func (s *Service) work(c *Call, then func()) {
 	if c.m.Takes != nil {
 		takes += c.m.Takes(c)
 	}
-	if takes == 0 {
-		then()
-		return
-	}
 	at := daemonOf{c.Node, c.m.Protected && !s.cluster.Load.OneQueue}
 	w := s.workers[at]
 	if w == nil {
 		w = &workers{}
 		s.workers[at] = w
+	}
+	if takes == 0 && w.busy < workersPerDaemon {
+		then()
+		return
 	}
 	if c.m.Protected || c.Node != c.front {
 		s.cluster.Clock.After(proxyTimeout, func() { c.Answer(bare(596, "Connection timed out")) })

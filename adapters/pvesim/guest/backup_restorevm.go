@@ -51,7 +51,7 @@ func restoreVM(c *backupCall) {
 		c.FailTyped(text)
 		return
 	}
-	if _, failure := r.read(c.Node); failure != "" && r.s.storages.Stores[storage.StorageOf(r.archive)].Type != "pbs" {
+	if failure := r.findFile(c.Node); failure != "" {
 		c.Fail(failure)
 		return
 	}
@@ -62,6 +62,18 @@ func restoreVM(c *backupCall) {
 				t.TakeLock(ConfigLock(t.Node, cluster.QEMU, r.vmid), restoreLockTimeout, timedOut, resume)
 			}}, cluster.Stage{Name: cluster.StageHeader, Wait: r.readVM})
 	})
+}
+
+// findFile returns why an archive's file can't be found, or "". Only the task looks for a backup on a backup server.
+// (pve-storage: PVE::Storage#abs_filesystem_path)
+func (r *restore) findFile(n *cluster.Node) string {
+	store := storage.StorageOf(r.archive)
+	if r.s.storages.Stores[store].Type == "pbs" {
+		return ""
+	}
+
+	_, missing := r.read(n)
+	return cmp.Or(r.s.storages.Usable(store, n), missing)
 }
 
 // checkVM runs without the lock.

@@ -74,7 +74,7 @@ func (s *Backups) Methods() []cluster.Method {
 		cluster.Post("/nodes/{node}/vzdump", cluster.Method{Protected: true, Params: backupParams, Handle: s.with(startBackup)}),
 		cluster.Get("/nodes/{node}/vzdump/extractconfig", cluster.Method{
 			Protected: true, Params: map[string]cluster.Param{"volume": cluster.Required(cluster.StringParam)},
-			Handle: s.with(extractConfig),
+			Handle: s.with(extractConfig), Takes: s.storages.ReadingConfig,
 		}),
 	)
 }

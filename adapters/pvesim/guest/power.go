@@ -32,6 +32,11 @@ func power(kind cluster.GuestKind, what string) func(*call) {
 			c.Fail(text)
 			return
 		}
+		needsCooperation := what == "reboot" || (what == "shutdown" && !c.On("forceStop"))
+		if kind == cluster.QEMU && g != nil && g.Paused && needsCooperation {
+			c.Fail("VM is paused - cannot shutdown")
+			return
+		}
 		if what != "reboot" && s.HAManaged(vmid) && !c.Has("migratedfrom") {
 			if c.On("overrule-shutdown") {
 				c.FailParam("overrule-shutdown", "Not applicable for HA resources.")

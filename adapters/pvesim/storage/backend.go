@@ -144,7 +144,7 @@ func (st *Storage) Capacity() int64 {
 // onLostShare reports whether the storage is a folder on an offline share.
 func (st *Storage) onLostShare() bool {
 	for _, share := range st.s.Stores {
-		lost := share.Offline && share.Type != "dir" && share.FileBased()
+		lost := (share.Offline || share.Silent) && share.Type != "dir" && share.FileBased()
 		if lost && strings.HasPrefix(st.backing+"/", share.backing+"/") {
 			return true
 		}

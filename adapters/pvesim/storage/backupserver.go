@@ -1,11 +1,6 @@
 package storage
 
-import (
-	"slices"
-	"time"
-
-	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-)
+import "time"
 
 // BackupServer is the condition of the Proxmox Backup Server behind a storage.
 type BackupServer struct {
@@ -17,43 +12,8 @@ type BackupServer struct {
 	NoPrune bool `json:"no_prune,omitempty"`
 	// PerBackup is how long a list takes for each of its backups.
 	PerBackup time.Duration `json:"per_backup,omitempty"` // nanoseconds
-}
-
-// How long a worker of the host waits for a backup server. (pve-storage: PBSPlugin, pbs_api_connect and list_volumes)
-const (
-	serverConnectTimeout = 7 * time.Second
-	serverListTimeout    = 2 * time.Minute
-)
-
-// listingBackups returns how long a list of a storage waits for a backup server.
-func (s *Storages) listingBackups(c *cluster.Call) time.Duration {
-	st := s.Stores[c.Params["storage"]]
-	switch {
-	case st == nil || st.Type != "pbs" || st.Disabled:
-		return 0
-	case st.BackupServer.Silent:
-		return serverConnectTimeout
-	case st.BackupServer.Hanging:
-		return serverListTimeout
-	}
-	return time.Duration(len(st.VolumesOn(c.Node, c.VMID()))) * st.BackupServer.PerBackup
-}
-
-// listingContent returns how long a content list takes.
-func (s *Storages) listingContent(c *cluster.Call) time.Duration {
-	return s.openingImages(c) + s.listingBackups(c)
-}
-
-// activatingAll returns how long a status takes. Even for one storage, the host activates all that the parameter content doesn't
-// exclude. (pve-storage: PVE::Storage#storage_info)
-func (s *Storages) activatingAll(c *cluster.Call) (takes time.Duration) {
-	for _, st := range s.Stores {
-		wanted := !c.Has("content") || slices.ContainsFunc(cluster.SplitList(c.Params["content"]), st.Allows)
-		if wanted && st.BackupServer.Silent && !st.Disabled && !st.Excludes(c.Node) {
-			takes += serverConnectTimeout
-		}
-	}
-	return takes
+	// PerRead is how long each list takes besides, and each read of a backup's configuration.
+	PerRead time.Duration `json:"per_read,omitempty"` // nanoseconds
 }
 
 // Verify stores the result of a backup server's verification.

@@ -85,12 +85,18 @@ func storageStatus(c *call) {
 
 func storageContent(c *call) {
 	id := c.Params["storage"]
-	if text := c.s.Usable(id, c.Node); text != "" {
+	st := c.s.Stores[id]
+	out := []map[string]any{}
+	switch text := c.s.Usable(id, c.Node); {
+	case text == "":
+	case st != nil && st.Type == "lvm" && text == c.s.missingDevice(c.Node, &st.Definition):
+		c.OK(out) // thick LVM activates without its volume group (pve-storage: LVMPlugin, activate_storage)
+		return
+	default:
 		c.Fail(text)
 		return
 	}
-	st := c.s.Stores[id]
-	out := []map[string]any{}
+
 	for _, v := range st.VolumesOn(c.Node, c.VMID()) {
 		row := c.s.contentRow(st, v)
 		if c.s.cluster.Version.Since93() {

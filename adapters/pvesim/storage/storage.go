@@ -31,6 +31,8 @@ type Definition struct {
 	Disabled bool     `json:"disabled,omitempty"`
 	// Offline storages are enabled but unreachable. The pool of a ZFS storage is not imported then.
 	Offline bool `json:"offline,omitempty"`
+	// Silent is like Offline, but each check of the storage holds a worker for ten seconds, as with an NFS server that doesn't answer.
+	Silent bool `json:"silent,omitempty"`
 	// VG, ThinPool and Pool identify the [DiskPool] of lvm, lvmthin and zfspool storages, which must exist on the node. A
 	// storage without them is always available.
 	VG       string `json:"vg,omitempty"`
@@ -168,7 +170,7 @@ func (st *Storage) Unreachable(n *cluster.Node) string {
 	switch {
 	case st.BackupServer.Silent:
 		return st.ID + ": error fetching datastores - 500 Can't connect to " + st.Server + ":8007"
-	case !st.Offline && !st.onLostShare():
+	case !st.Offline && !st.Silent && !st.onLostShare():
 		return st.s.missingDevice(n, &st.Definition)
 	case st.Type == "dir" || st.Type == "btrfs":
 		return "unable to activate storage '" + st.ID + "' - directory '" + st.Path + "' does not exist or is unreachable"

@@ -93,7 +93,7 @@ func (s *Storages) storageMethods() []cluster.Method {
 			}}),
 		cluster.Get(one+"/prunebackups",
 			cluster.Method{
-				Protected: true, Perm: seen, Handle: s.with(previewPruning), Takes: s.listingBackups, Params: map[string]cluster.Param{
+				Protected: true, Perm: seen, Handle: s.with(previewPruning), Takes: s.waitingForServer, Params: map[string]cluster.Param{
 					"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
 				},
 			}),
