@@ -157,3 +157,27 @@ func TestRestoreNeverAdvisesRemovingDiskThatWasToStay(t *testing.T) {
 		}
 	})
 }
+
+func TestBackupDamagedAfterRequestNeedsNewRequest(t *testing.T) {
+	withBackedUpGuest(t, pvesim.QEMU, nil, func(w *servicetest.World, archive string) {
+		flags := restoreFlags(archive, "--qemu", "200", "--shut-down")
+		for _, running := range []bool{true, false} {
+			must(w.T, w.Sim.VerifyBackup("pve1", archive, "ok"))
+			w.Sim.PowerGuest(200, running)
+			requestWith(w.T, flags...)
+			must(w.T, w.Sim.VerifyBackup("pve1", archive, "failed"))
+
+			before := len(w.Sim.Effects())
+			said, _ := runs(w.T, "approve", "200", "--key", w.Path("key"), "--yes")
+			clocktest.Pass(time.Minute)
+			wantSaid(w.T, said, "request this again")
+			if got := w.Sim.Effects()[before:]; len(got) > 0 {
+				w.T.Fatalf("running %t: got the effects %+v, want none", running, got)
+			}
+		}
+
+		said, _ := approveToSuccess(w, requestWith(w.T, flags...))
+		wantSaid(w.T, said, "The backup is damaged")
+		mustRun(w.T, "audit", "verify")
+	})
+}

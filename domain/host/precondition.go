@@ -59,6 +59,7 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 			"signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), "+
 				"and sign what it shows", x.Plan, seen.Plan, gone))
 	}
+	why = append(why, damagedSince(x.Archive, seen.Archive)...)
 	why = append(why, otherRun(in, x, seen)...)
 	if !seen.NodeOnline {
 		why = append(why, op.Obstaclef("node", "%s is not online", seen.Node))
