@@ -177,6 +177,12 @@ func TestDeletionThatBackupServerRefusesLosesNothing(t *testing.T) {
 		`unable to acquire lock on snapshot directory "/a/vm/300" - possibly running or in use`:         0,
 		`datastore 'a' is in read-only maintenance mode: `:                                              0,
 		`connection reset`: 1,
+
+		// Version 4.
+		`failed to delete snapshot - cannot remove protected snapshot`:                                                0,
+		`failed to delete snapshot - while destroying snapshot "/a/vm/300": unable to acquire snapshot lock "/run/a"`: 0,
+		`datastore 'a' is unavailable: read-only maintenance mode: new disks`:                                         0,
+		`failed to delete snapshot - removing backup snapshot "/a/vm/300" failed - Input/output error`:                1,
 	} {
 		r := proxmoxtest.NewAttemptRig(t)
 		r.Sim.AddStorage(pvesim.Storage{ID: "st", Type: "pbs", Content: []string{"backup"}})
