@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -95,7 +96,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	}
 
 	// This wait can be long, so suspensions and fences are checked after it.
-	lock, blocked := e.targets.Lock(t.Context(), c.Key, turnOf(l.job.Intent()))
+	lock, blocked := e.targets.LockInGroup(t.Context(), c.Key, turnOf(l.job.Intent()), groupOf(l.job.Intent()))
 	if err := e.suspension.Suspended(); err != nil && lock != nil {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
@@ -126,6 +127,16 @@ func turnOf(in op.Intent) targetlock.Turn {
 		return targetlock.Overruling
 	}
 	return targetlock.InTurn
+}
+
+// groupOf names the ops that read the same storage of a backup server before their launch; empty if the op reads none. Those reads
+// queue, so the ops must wait before their looks begin to age. Each class has its own group: a restore doesn't wait for a prune.
+func groupOf(in op.Intent) string {
+	backup := op.Target{Volume: cmp.Or(in.Params.Archive, in.Target.Volume)}
+	if !op.OnBackupServer(backup.Volume) {
+		return ""
+	}
+	return string(in.Class) + " " + in.Target.Node + " " + backup.Storage()
 }
 
 // termEnded returns why a job need not wait any more.

@@ -87,6 +87,7 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 	case job.Launch:
 		done := e.launch(l, c)
 		l.launchErr = done.Err
+		l.target.LeaveGroup() // a restore's task can take hours
 		return done
 
 	case job.AskTask:

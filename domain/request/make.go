@@ -252,17 +252,19 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	case spec.In < 0 || spec.In%time.Second != 0:
 		return none(refused(reasonMalformed, "in", "%s is not a time in whole seconds", spec.In))
 	}
-	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
-	defer cancel()
+	queued, stopQueueing := context.WithTimeout(ctx, hostTimeout)
+	defer stopQueueing()
 	// The caller's own queue comes first, so that a caller with many requests doesn't delay others.
 	for _, queue := range []chan struct{}{d.hostSlotsOf(by.Name, in.Class), d.slotsFor(in.Class)} {
 		select {
 		case queue <- struct{}{}:
 			defer func() { <-queue }()
-		case <-ctx.Done():
+		case <-queued.Done():
 			return none(unavailable("too many requests are being made; nothing was asked for"))
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout) // the time in the queue must not cut the plan short
+	defer cancel()
 	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
 	if h, ok := d.cfg.Host.(AheadReader); ok {
 		h.ReadAhead(spec.planning(ctx), in)

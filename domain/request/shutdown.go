@@ -196,7 +196,11 @@ func (d *Desk) whyPointless(ctx context.Context, next History, seen op.Observed)
 // whyBoundToFail returns why a request wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass
 // between the request and its shutdown, in which the guest and the policy may change.
 func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
-	ctx, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), shortHostTimeout)
+	timeout := shortHostTimeout
+	if h.Order.Class == op.RestoreOverwrite {
+		timeout = hostTimeout // its backup server has a queue, and a silent destination takes ten seconds
+	}
+	ctx, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), timeout)
 	defer cancel()
 	p, _ := d.policy(ctx) // without it, the status predicts nothing
 	in, err := d.loader().Load(ctx, h.Made.Nonce)
@@ -214,7 +218,7 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 		doc.Expect.WritID = ""
 	}
 	doc.SetAside = ""
-	seen, found, err := d.observeFor(ctx, doc, h.Made.Plan, shortHostTimeout)
+	seen, found, err := d.observeFor(ctx, doc, h.Made.Plan, timeout)
 	if err != nil || !seen.Found || seen.HasTemporaryLock() {
 		return ""
 	}

@@ -18,13 +18,14 @@ type Table struct {
 	mu      sync.Mutex // guards what follows
 	queues  map[string][]*Lock
 	blocked map[string]map[string]Blocker // by target and op or task
+	groups  map[string]chan struct{}      // see LockInGroup
 }
 
 // NewTable returns an empty table. At most parallel ops run at a time.
 func NewTable(parallel int) *Table {
 	return &Table{
 		slots: make(chan struct{}, parallel), queues: make(map[string][]*Lock),
-		blocked: make(map[string]map[string]Blocker),
+		blocked: make(map[string]map[string]Blocker), groups: make(map[string]chan struct{}),
 	}
 }
 
@@ -33,6 +34,7 @@ type Lock struct {
 	key     string
 	granted chan struct{} // closed when the target is locked
 	hasSlot bool
+	group   chan struct{} // in which the op has a place; nil if there is none
 	turn    Turn
 
 	// These are guarded by Table.mu.
@@ -62,6 +64,12 @@ func (t *Lock) grant() {
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
 func (l *Table) Lock(ctx context.Context, key string, turn Turn) (lock *Lock, whyBlocked op.Obstacle) {
+	return l.LockInGroup(ctx, key, turn, "")
+}
+
+// LockInGroup is like Lock, but also waits for one of a group's few places, unless its name is empty. The op keeps that place until
+// LeaveGroup or Unlock.
+func (l *Table) LockInGroup(ctx context.Context, key string, turn Turn, group string) (lock *Lock, whyBlocked op.Obstacle) {
 	lock, locked := l.LockBlocked(ctx, key, turn, func() {})
 	if !locked {
 		l.Unlock(lock)
@@ -72,6 +80,9 @@ func (l *Table) Lock(ctx context.Context, key string, turn Turn) (lock *Lock, wh
 		return nil, why
 	}
 
+	if group != "" { // before the slot, so that a large group can't take all slots
+		l.joinGroup(ctx, lock, group)
+	}
 	if !lock.joined { // all slots may be taken by shutdowns that hang
 		select {
 		case l.slots <- struct{}{}:
@@ -144,6 +155,7 @@ func (l *Table) admitStop(key string) {
 
 // Unlock releases a target, or a place in the queue for it.
 func (l *Table) Unlock(lock *Lock) {
+	lock.LeaveGroup()
 	if lock.hasSlot {
 		<-l.slots
 	}
