@@ -33,6 +33,7 @@ type serverRig struct {
 func withBackupServer(t *testing.T, test func(t *testing.T, r *serverRig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		clocktest.Pass(26 * 365 * 24 * time.Hour) // a bubble begins in 2000, which writ rejects as a node's time
 		r := &serverRig{Rig: &proxmoxtest.Rig{T: t}}
 		sim, err := pvesim.New(pvesim.Options{Nodes: []string{"pve1"}})
 		r.must(err)
@@ -289,5 +290,59 @@ func TestDeletedBackupRemainsOnlyAsARealCopy(t *testing.T) {
 		if len(p.Remains) != 1 || p.Remains[0].Name != synced {
 			t.Errorf("got %+v, want that only %s remains", p.Remains, synced)
 		}
+	})
+}
+
+func TestBackupsShowAgainOnceServerHasRecovered(t *testing.T) {
+	for name, trouble := range map[string]storage.BackupServer{"off": {Silent: true}, "slow": {PerBackup: 20 * time.Second}} {
+		withBackupServer(t, func(t *testing.T, r *serverRig) {
+			r.set(trouble, "pbs")
+			_, _, _ = r.Host.ReadVolume(t.Context(), "pve1", r.archive)
+
+			r.set(storage.BackupServer{}, "pbs")
+			if p := r.planWithin(0, proxmoxtest.OfVM); !showsBackup(p, r.archive) {
+				t.Errorf("after the server was %s, got the gaps %v", name, p.Unknown)
+			}
+		})
+	}
+}
+
+func TestRetriesOfHangingRestoreLeaveOtherDatastoresAlone(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.addServer("copy", "vault", "bb")
+		copied := r.backUp(107, "copy")
+		r.set(storage.BackupServer{Hanging: true}, "pbs")
+		restore := func(archive string) error {
+			_, err := r.Host.Plan(t.Context(), proxmoxtest.RestoreOf(pvesim.QEMU, archive))
+			return err
+		}
+
+		_ = restore(r.archive)
+		if got := fmt.Sprint(restore(copied)); !strings.Contains(got, "storage pbs") || !strings.Contains(got, "free VMID") {
+			t.Errorf("got %s, want the hanging storage and the way around it", got)
+		}
+
+		for retry := range 10 {
+			clocktest.Pass(100 * time.Second)
+			_ = restore(r.archive)
+
+			r.must(restore(copied))
+			if _, _, err := r.Host.ReadVolume(t.Context(), "pve1", copied); err != nil {
+				t.Fatalf("after retry %d: %v", retry, err)
+			}
+		}
+	})
+}
+
+func TestQueueAtBackupServerSkipsNoCheck(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.Sim.EditStorage("local-lvm", func(s *pvesim.Storage) { s.Disabled = true })
+		r.set(storage.BackupServer{PerRead: 5 * time.Second}, "pbs")
+
+		atOnce(6, func(int) {
+			if why := r.whyNoRestoreOnto(""); !strings.Contains(why, "storage local-lvm is disabled") {
+				t.Errorf("got %q, want a refusal of the destination in the backup", why)
+			}
+		})
 	})
 }

@@ -76,7 +76,7 @@ func (h *Host) DisksOf(ctx context.Context, node, storage string, vmid int) ([]s
 }
 
 // ArchiveStorages lists the storages to which a restore brings the disks in a backup by default, and those of them that
-// the node lacks.
+// the node lacks. A disabled storage isn't lacking: the restore's survey reports it.
 func (h *Host) ArchiveStorages(ctx context.Context, node, archive string) (all, lacking []string, _ error) {
 	in := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: node, Volume: archive}} // for the check of the names alone
 	if err := in.Check(); err != nil {
@@ -89,7 +89,7 @@ func (h *Host) ArchiveStorages(ctx context.Context, node, archive string) (all, 
 	defined, err := h.Storages(ctx)
 	for _, storage := range a.Storages() {
 		all = append(all, storage)
-		if !slices.ContainsFunc(defined, func(s inventory.Storage) bool { return s.Name == storage && s.On(node) && !bool(s.Disabled) }) {
+		if !slices.ContainsFunc(defined, func(s inventory.Storage) bool { return s.Name == storage && s.On(node) }) {
 			lacking = append(lacking, storage)
 		}
 	}

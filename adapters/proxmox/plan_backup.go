@@ -70,6 +70,9 @@ func (x *planner) describeBackups(ctx context.Context) {
 		if storages := x.seen.Archive.StoragesUnchecked; len(storages) > 0 {
 			addNote(&subject.PlanItem, op.NoteUncheckedStorages+strings.Join(storages, ", "))
 		}
+		if shortages := x.spaceShortages(ctx, subject.archive); len(shortages) > 0 {
+			addNote(&subject.PlanItem, op.NoteNoRoom+strings.Join(shortages, ", "))
+		}
 		if subject.err != nil {
 			addNote(&subject.PlanItem, op.NoteUnread)
 		}

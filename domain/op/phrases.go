@@ -26,6 +26,8 @@ const (
 	NoteDrops = "DROPS "
 	// NoteUncheckedStorages precedes the storages that must take a restore's disks, and may be off.
 	NoteUncheckedStorages = "can't tell the state of storage "
+	// NoteNoRoom precedes the storages that have less room than a restore's disks.
+	NoteNoRoom = "may not fit on storage "
 	// GapBackups begins PlanGap.What if backups could not be listed.
 	GapBackups = "backups "
 )

@@ -143,6 +143,12 @@ func (p Plan) archiveWarnings() (all []Warning) {
 			Text:  "If it is off, the restore fails, and the guest may be lost. Check it in Proxmox VE first.",
 		})
 	}
+	if storages := archive.noteAfter(NoteNoRoom); storages != "" {
+		all = append(all, Warning{
+			Title: "The disks may not fit on storage " + storages,
+			Text:  "If space runs out, the restore fails, and the guest is lost. A thin storage only needs room for the data.",
+		})
+	}
 	if settings := archive.noteAfter(NoteDrops); settings != "" {
 		all = append(all, Warning{
 			Title: "The container will lose " + settings,

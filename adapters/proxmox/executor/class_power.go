@@ -74,6 +74,9 @@ func powerRefusals(call string) func(Attempt) []api.Pattern {
 		case "reboot", "reset":
 			texts = append(texts, notRunningTexts(t)...)
 		}
+		if t.Guest.Type == op.QEMU && (call == "shutdown" || call == "reboot") {
+			texts = append(texts, `VM is paused - cannot shutdown`) // or asleep
+		}
 		if t.Guest.Type == op.LXC {
 			texts = append(texts, `CT `+id+` not running`, `CT `+id+` already running`)
 		}

@@ -85,7 +85,7 @@ func guestsPath(node string, typ op.GuestType) string {
 
 // observeRestore reads the guest and the backup that replaces it.
 func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
-	ctx = h.ReadOnce(ctx) // the old and the new disks share the node's list of storages, which is slow while one is off
+	ctx = h.ReadOnce(ctx) // the old and the new disks share the check of a storage, which is slow while that is off
 	seen, err := observeRemoval(ctx, h, a)
 	if err != nil || !seen.Found {
 		return seen, err
@@ -104,46 +104,63 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 			"wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
 	if seen.Archive != nil {
-		archive := archiveInTime(ctx, h, a, seen)
-		seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
-		seen.Archive.StoragesOff, seen.Archive.StoragesUnchecked = checkTargets(ctx, h, seen.Node, archive.Targets(a.Intent.Params))
+		err = checkArchive(ctx, h, a, seen)
+		if err != nil {
+			return op.Observed{}, err
+		}
 	}
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
 	return seenOrUnsettled(a.Intent.Target, seen, err)
 }
 
 const (
-	// archiveTimeout limits the wait for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
+	// archiveTimeout limits the retries for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
 	archiveTimeout = 15 * time.Second
 	archivePause   = time.Second
-	// targetsTimeout does the same for the storages. The host needs up to ten seconds to find that an NFS server is off.
-	targetsTimeout = 12 * time.Second
+	// targetsTimeout does the same for the storages. It allows for a node's list that waits for two silent NFS shares.
+	targetsTimeout = 24 * time.Second
 )
 
-// checkTargets checks the storages that must take a restore's disks. One that can't be checked is no obstacle: the plan warns of it.
-func checkTargets(ctx context.Context, h *inventory.Cluster, node string, storages []string) (off, unchecked []string) {
+// checkArchive adds to seen.Archive what would make its restore fail: its settings, and the storages that must take its disks.
+func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) error {
+	launches := a.Nonce != ""
+	archive, err := archiveInTime(ctx, h, seen, launches)
+	if err != nil {
+		return err
+	}
+	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
+
 	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
 	defer cancel()
-	return h.CheckStorages(ctx, node, storages)
+	off, unchecked := h.CheckStorages(ctx, seen.Node, archive.Targets(a.Intent.Params))
+	seen.Archive.StoragesOff = off
+	seen.Archive.StoragesUnchecked = unchecked
+
+	// A check that fails is no obstacle: the plan warns of it. But one that hangs shows that some storage is off, maybe this one.
+	if launches && ctx.Err() != nil && len(unchecked) > 0 && len(off) == 0 {
+		return fmt.Errorf("node %s doesn't say within %s whether storage %s can take the disks: "+
+			"disable the storages that are off, choose another storage, or restore to a free VMID",
+			seen.Node, targetsTimeout, strings.Join(unchecked, ", "))
+	}
+	return nil
 }
 
-// archiveInTime returns a backup's configuration, or an empty one. One that can't be read in time is no obstacle, because this
+// archiveInTime returns a backup's configuration, or an empty one. One that the host can't read in time is no obstacle, because this
 // may be the only backup, and the plan warns of it. A launch retries until then, so that a brief outage doesn't hide an id map.
-func archiveInTime(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) inventory.Archive {
-	ctx, cancel := context.WithTimeout(ctx, archiveTimeout)
+// An error means that the host wasn't even asked.
+func archiveInTime(ctx context.Context, h *inventory.Cluster, seen op.Observed, launches bool) (inventory.Archive, error) {
+	retrying, cancel := context.WithTimeout(ctx, archiveTimeout)
 	defer cancel()
-	launches := a.Nonce != ""
-	for {
-		archive, err := h.ReadArchiveAs(ctx, seen.Node, seen.Archive.ID, inventory.ForRestore)
-		if !launches || !api.Unavailable(err) {
-			return archive
-		}
-		select {
-		case <-time.After(archivePause):
-		case <-ctx.Done():
-			return inventory.Archive{}
-		}
+
+	archive, err := h.ReadArchiveBriefly(ctx, seen.Node, seen.Archive.ID)
+	if inventory.HadNoTurn(err) {
+		return archive, err
 	}
+
+	for launches && api.Unavailable(err) && inventory.Wait(retrying, archivePause) == nil {
+		archive, err = h.ReadArchiveBriefly(retrying, seen.Node, seen.Archive.ID)
+	}
+	return archive, nil
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,
@@ -154,6 +171,9 @@ func beforeRestoreFork(t Attempt) []api.Pattern {
 		`cluster not ready - no quorum\?`,
 		`storage '[^'\n]+' does not exist`,
 		`volume '[^'\n]+' does not exist`,
+		`can't find file '[^'\n]+'`,
+		`missing privileges to access \S+`,
+		badVolumeName,
 		`unable to use volume [^\n]+ - content type needs to be 'backup'`,
 		`unable to restore (?:VM|CT) `+id+` - (?:VM|CT) `+id+` already exists on node '[A-Za-z0-9-]+'`,
 		`unable to restore (?:VM|CT) `+id+` - (?:VM|CT) is locked \([a-z-]+\)`,

@@ -29,17 +29,16 @@ func volumeDriver(class op.Class) *Driver {
 		},
 		// pve-storage API2/Storage/Content.pm#delete. It only answers with a task's error if the request has a delay.
 		Refusals: func(t Attempt) []api.Pattern {
-			return api.WholeTexts(
-				`unable to parse volume ID '[^'\n]*'`,
-				`unable to parse volume filename '[^'\n]*'`,
-				`unable to parse [a-z]+ volume name '[^'\n]*'`,
-				`storage '`+regexp.QuoteMeta(t.Target.Storage())+`' does not exist`)
+			return api.WholeTexts(badVolumeName, `storage '`+regexp.QuoteMeta(t.Target.Storage())+`' does not exist`)
 		},
 		NoEffect: slices.Concat(volumeTaskTexts, inventory.RefusedDeletions()),
 		Recheck:  sameVolume,
 		Probe:    probeVolume,
 	}
 }
+
+// badVolumeName is the error for a name that its storage can't have (pve-storage, #parse_volname of each plugin).
+const badVolumeName = `unable to parse (?:volume ID|volume filename|[A-Za-z]+ volume name) '[^'\n]*'`
 
 // volumeTaskTexts come before a task removes anything (pve-storage Storage.pm#vdisk_free, LVMPlugin.pm#free_image). LVM
 // removes the snapshots of a qcow2 image after the image, so a missing volume whose name begins with snap_ proves nothing.
@@ -151,6 +150,13 @@ func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 			return fmt.Errorf("guest %d, which lists it as an unused disk, has just been protected", v.VMID)
 		}
 	}
+
+	if op.OnBackupServer(t.Target.Volume) && !inventory.Unfinished(t.Target.Volume, t.Seen.Volume.Size) {
+		// The server's queue would delay the call, and its list adds nothing to the survey's. The id includes the time, so it
+		// names no other backup. If the backup has been protected since, the server refuses to delete it.
+		return nil
+	}
+
 	now, _, err := h.ReadVolume(ctx, t.Node, t.Target.Volume)
 	switch {
 	case err != nil:
@@ -253,18 +259,12 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	storage := p.Attempt.Target.Storage()
 	gone := fmt.Sprintf("storage %s does not list it any more", storage)
 	removed := p.taskSucceeded() || slices.Contains(p.Log, "Removed volume '"+before.ID+"'")
-	_, name, _ := strings.Cut(before.ID, ":")
-	isFile := strings.Contains(name, "/") && !op.OnBackupServer(before.ID) // a server's list fails if its datastore is missing
-	if !removed && len(rows) == 0 && isFile {
-		// The rows only cover this guest, which may have had no other volume.
-		all, err := p.Host.ListVolumes(ctx, p.Attempt.Node, storage)
-		switch {
+	if !removed && len(rows) == 0 {
+		switch away, err := whyStorageMayBeAway(ctx, p); {
 		case err != nil:
 			return host.Finding{}, err
-		case len(all) == 0:
-			return newFinding(op.EffectUnknown, nil, gone, said, fmt.Sprintf(
-				"it lists nothing at all: if its file system is not mounted on node %s, the volume is still there; "+
-					"mount it, and look again", p.Attempt.Node)), nil
+		case away.Exists():
+			return newFinding(op.EffectUnknown, nil, gone, said, away.String()), nil
 		}
 	}
 	if before.VMID == 0 || before.Content == "backup" {
@@ -286,4 +286,31 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 		where = "it may be what is listed as " + api.ClipTo(strings.Join(found, ", "), api.MaxReason)
 	}
 	return newFinding(op.EffectUnknown, nil, gone+", which does not prove that it was deleted: "+move.Why.String(), where, said), nil
+}
+
+// whyStorageMayBeAway returns why an empty list of a guest's volumes proves nothing. A folder, a backup server's datastore and a
+// volume group all list nothing once their disk is gone.
+func whyStorageMayBeAway(ctx context.Context, p *Probe) (op.Obstacle, error) {
+	node := p.Attempt.Node
+	storage, name, _ := strings.Cut(p.Before.Volume.ID, ":")
+
+	if isFile := strings.Contains(name, "/"); !isFile {
+		active, err := p.Host.IsStorageActive(ctx, node, storage)
+		if err != nil || active {
+			return op.Obstacle{}, err
+		}
+		return op.Becausef("it is not active on node %s, so the volume may still be there; bring it back, and look again", node), nil
+	}
+
+	all, err := p.Host.ListVolumes(ctx, node, storage)
+	if err != nil || len(all) > 0 {
+		return op.Obstacle{}, err
+	}
+
+	where := "node " + node
+	if op.OnBackupServer(p.Before.Volume.ID) {
+		where = "the backup server"
+	}
+	return op.Becausef("it lists nothing at all: if its file system is not mounted on %s, the volume is still there; "+
+		"mount it, and look again", where), nil
 }

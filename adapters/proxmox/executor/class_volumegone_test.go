@@ -139,6 +139,7 @@ func TestVolumeMoved(t *testing.T) {
 			other := `[{"volid":"local-lvm:vm-200-disk-1","content":"images","size":1073741824,"vmid":200},{"volid":"local-lvm:vm-200-disk-0","content":"images","size":2147483648,"vmid":200}]`
 			r := proxmoxtest.NewRawHost(t).
 				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=107", proxmoxtest.Data("[]")).
+				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=999999999", proxmoxtest.Data("[]")).
 				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=200", proxmoxtest.Data(other)).
 				On("GET /access/permissions?path="+
 					url.QueryEscape("/storage/"+c.storage), proxmoxtest.Data(`{"/storage/`+c.storage+`":{"Datastore.Allocate":1}}`)).
@@ -160,4 +161,26 @@ func TestVolumeMoved(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEmptyListDoesNotTurnFailedDeletionIntoSuccess(t *testing.T) {
+	t.Run("datastore", func(t *testing.T) {
+		r := proxmoxtest.NewClassRig(t, false)
+		o := r.Order(proxmoxtest.BackupDeletionOf(backUpToServer(r, pvesim.QEMU)))
+
+		r.Sim.EditStorage("pbs", func(s *pvesim.Storage) { s.On = "an empty mount point" })
+		r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "imgdel", Text: "Input/output error"})
+		o.Play().Want(t, "none", op.EffectUnknown, "not mounted on the backup server")
+	})
+
+	t.Run("volume group", func(t *testing.T) {
+		const volid = "san:vm-107-disk-7"
+		r := proxmoxtest.NewClassRig(t, false)
+		r.Sim.AddStorage(pvesim.Storage{ID: "san", Type: "lvm", Content: []string{"images"}})
+		r.Volume(pvesim.Volume{VolID: volid, VMID: 107})
+		o := r.Order(proxmoxtest.DeletionOf(volid))
+
+		r.Sim.EditStorage("san", func(s *pvesim.Storage) { s.VG = "gone" })
+		o.Play().Want(t, "none", op.EffectUnknown, "not active")
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -22,6 +23,9 @@ type executor struct {
 func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
 	if err := a.Intent.Check(); err != nil {
 		return op.Observed{}, fmt.Errorf("look at the target: %w", err)
+	}
+	if a.Nonce != "" {
+		ctx = inventory.WithPriority(ctx)
 	}
 	d := x.driver.On(a.Intent.Target)
 	if a.Survey != nil {
@@ -119,7 +123,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	if a.TaskType == "" {
 		decide = func(ctx context.Context) (host.Finding, error) { return d.Probe(ctx, &p) }
 	}
-	f, err := decide(ctx)
+	f, err := decide(inventory.WithPriority(ctx))
 	if err != nil {
 		return host.Finding{}, fmt.Errorf("probe %s: %w", announced.Target, err)
 	}

@@ -45,6 +45,7 @@ func NewLauncher(f *Connection, timeout time.Duration, wipePassword api.Secret, 
 // It first logs root@pam in to wipe a disk, or makes the attempt's token in ModeAttempt. Then an *host.OtherCopyError
 // is possible, which is neither definite nor about this process's request.
 func (x *executor) Launch(ctx context.Context, a host.Attempt, announced *op.Launching) (string, error) {
+	ctx = inventory.WithPriority(ctx)
 	upid, err := x.launch(api.ReadAgain(ctx), a, announced, host.LookOf(ctx))
 	if host.IsDefinite(err) && api.Unavailable(err) {
 		err = host.Unreached(err)

@@ -42,6 +42,23 @@ func (a Archive) Targets(p op.Params) []string {
 	return []string{p.Storage}
 }
 
+// SpaceNeeded returns how many bytes a restore's disks may take on a storage.
+func (a Archive) SpaceNeeded(p op.Params, on StorageUse) (needed int64) {
+	drives := slices.Collect(maps.Keys(a.Holds))
+	if a.Guest.Type == op.LXC && on.Type == "lvm" {
+		drives = append(drives, a.Omits...) // they come back empty, so they only take room on thick LVM
+	}
+
+	for _, key := range drives {
+		if cmp.Or(p.Storage, a.DefaultStorages[key]) == on.Storage {
+			text, _ := Property(a.settings[key], "size")
+			size, _ := ParseSize(text)
+			needed += size
+		}
+	}
+	return needed
+}
+
 // archivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
 func (cl *Cluster) archivedConfig(ctx context.Context, node, volid string, need Need) (string, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/vzdump/extractconfig?volume=" + url.QueryEscape(volid)
@@ -64,6 +81,17 @@ func (cl *Cluster) ReadArchiveAs(ctx context.Context, node, volid string, need N
 		return Archive{}, err
 	}
 	return ParseArchive(text)
+}
+
+// ReadArchiveBriefly is ReadArchive for a restore that can do without the answer. The host has 15 seconds, which don't include the
+// time in a backup server's queue.
+func (cl *Cluster) ReadArchiveBriefly(ctx context.Context, node, volid string) (Archive, error) {
+	if !op.OnBackupServer(volid) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, stallAfter)
+		defer cancel()
+	}
+	return cl.ReadArchiveAs(ctx, node, volid, optionalForRestore)
 }
 
 // qmdumpLine names a drive that is in the backup of a virtual machine, and its storage (qemu-server

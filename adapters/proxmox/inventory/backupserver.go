@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,37 +32,81 @@ const (
 	// BesideRestore is for the other backups in the plan of a restore. They stay out of the restore's lane, where one that hangs
 	// would block it, and they give up early.
 	BesideRestore
+	// optionalForRestore is like ForRestore, but gives up if the server stalls.
+	optionalForRestore
 )
 
-const besideRestoreTimeout = 2 * time.Second
+func (n Need) isForRestore() bool { return n == ForRestore || n == optionalForRestore }
+
+const (
+	besideRestoreTimeout = 2 * time.Second
+	// suspectFor is how long a datastore is kept apart after a read has hung. It outlasts the pauses between an op's attempts.
+	suspectFor = 15 * time.Minute
+)
 
 // IsBackupServer reports whether the storage is on a Proxmox Backup Server.
 func (s Storage) IsBackupServer() bool { return s.Type == "pbs" }
 
-type laneKey struct {
-	node, server string
-	forRestore   bool
+// datastore identifies the storage's datastore on its backup server.
+func (s Storage) datastore() string { return cmp.Or(s.Datastore, s.Name) }
+
+type laneKey struct{ node, server string }
+
+// serverLanes are a node's lanes to one backup server.
+type serverLanes struct{ ordinary, restores *lane }
+
+// choose returns the lane for a read. A datastore that hangs blocks a lane again with each retry. So its retries stay in the
+// ordinary lane, and the required reads of the server's other datastores move out of their way.
+func (l serverLanes) choose(s Storage, need Need) *lane {
+	blockers := l.ordinary.hung.within(suspectFor)
+	blockedByOthers := len(blockers) > 0 && !slices.Contains(blockers, s.datastore())
+
+	switch {
+	case slices.Contains(l.restores.hung.within(suspectFor), s.datastore()):
+		return l.ordinary
+	case need.isForRestore(), need == Required && blockedByOthers:
+		return l.restores
+	}
+	return l.ordinary
 }
 
-// laneTo returns the lane for a read of a storage; nil if that is no backup server.
-func (cl *Cluster) laneTo(ctx context.Context, node, storage string, need Need) (*lane, error) {
+// do reads in the lane for a need. After an error, the read may still be running.
+func (l serverLanes) do(ctx context.Context, need Need, r laneRead) error {
+	r.patient = need != Optional && need != optionalForRestore
+	first := l.choose(r.storage, need)
+	err := first.do(ctx, r)
+
+	if need.isForRestore() && api.Unavailable(err) && slices.Contains(first.hung.within(workerTimeout), r.storage.datastore()) {
+		l.restores.hung.note(r.storage.datastore()) // it stays out of that lane for as long as it hangs
+	}
+	if HadNoTurn(err) && first == l.ordinary && l.choose(r.storage, need) == l.restores {
+		err = l.restores.do(ctx, r)
+	}
+	if HadNoTurn(err) && need.isForRestore() && ctx.Err() == nil {
+		return fmt.Errorf("%w; a restore to a free VMID doesn't wait for that", err)
+	}
+	return err
+}
+
+// lanesTo returns a storage and the lanes to its server. They are nil if that is no backup server.
+func (cl *Cluster) lanesTo(ctx context.Context, node, storage string) (Storage, *serverLanes, error) {
 	var all []Storage
 	err := cl.ReadCluster(ctx, "/storage", &all)
 	i := slices.IndexFunc(all, func(s Storage) bool { return s.Name == storage && s.IsBackupServer() })
 	if err != nil || i < 0 {
-		return nil, err
+		return Storage{}, nil, err
 	}
-	key := laneKey{node, serverOf(all[i], all), need == ForRestore}
+	key := laneKey{node, serverOf(all[i], all)}
 
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.lanes == nil {
-		cl.lanes = make(map[laneKey]*lane)
+		cl.lanes = make(map[laneKey]*serverLanes)
 	}
 	if cl.lanes[key] == nil {
-		cl.lanes[key] = newLane()
+		cl.lanes[key] = &serverLanes{newLane(), newLane()}
 	}
-	return cl.lanes[key], nil
+	return all[i], cl.lanes[key], nil
 }
 
 // serverOf returns one address for all storages on a server. The same certificate shows that two addresses lead to one server.
@@ -83,7 +128,7 @@ type backupRead struct {
 
 // inTurn calls read, in the lane of the storage if that has one. After an error, read may still be running.
 func (cl *Cluster) inTurn(ctx context.Context, q backupRead, read func(context.Context) error) error {
-	l, err := cl.laneTo(ctx, q.node, q.storage, q.need)
+	s, l, err := cl.lanesTo(ctx, q.node, q.storage)
 	if err != nil {
 		return err
 	}
@@ -97,13 +142,13 @@ func (cl *Cluster) inTurn(ctx context.Context, q backupRead, read func(context.C
 		defer cancel()
 	}
 	path, _, _ := strings.Cut(q.path, "?")
-	return l.do(ctx, path, q.need != Optional, read)
+	return l.do(ctx, q.need, laneRead{storage: s, path: path, send: read})
 }
 
 // ReadInTurn lets a read of a storage that uses a caller's credential share the limit for backup servers. Read must end by itself,
 // and return the host's status, or 0 without an answer. After an error, read may still be running.
 func (cl *Cluster) ReadInTurn(ctx context.Context, node, storage string, read func(context.Context) (status int)) error {
-	l, err := cl.laneTo(ctx, node, storage, Required)
+	s, l, err := cl.lanesTo(ctx, node, storage)
 	if err != nil {
 		return err
 	}
@@ -113,7 +158,7 @@ func (cl *Cluster) ReadInTurn(ctx context.Context, node, storage string, read fu
 	}
 
 	path := contentPath(node, storage)
-	return l.do(ctx, path, true, func(ctx context.Context) error {
+	send := func(ctx context.Context) error {
 		status := read(ctx)
 		if status != 0 && status < http.StatusBadGateway {
 			return nil
@@ -121,7 +166,8 @@ func (cl *Cluster) ReadInTurn(ctx context.Context, node, storage string, read fu
 		return &api.RequestError{
 			Method: http.MethodGet, Path: path, Written: status != statusNotConnected, Err: errors.New("the node didn't answer"),
 		}
-	})
+	}
+	return l.do(ctx, Required, laneRead{storage: s, path: path, send: send})
 }
 
 // readBackups decodes a path about a storage that may be a backup server.

@@ -25,9 +25,37 @@ const (
 // A lane sends reads of a backup server one at a time, so that they hold one worker of a node. Readers queue as long as the lane
 // moves, however many they are.
 type lane struct {
-	worker chan struct{}         // full while the worker may be busy
-	stall  atomic.Pointer[stall] // only the reader that has the worker replaces it
+	worker    chan struct{}         // full while the worker may be busy
+	turnstile chan struct{}         // full while a reader without priority is waiting for the worker
+	stall     atomic.Pointer[stall] // only the reader that has the worker replaces it
+	hung      hangLog               // by datastore
 }
+
+// A laneRead is one read in a lane.
+type laneRead struct {
+	storage Storage
+	path    string
+	patient bool // the reader waits for its answer even after the read has stalled
+	send    func(context.Context) error
+}
+
+type priorityKey struct{}
+
+// WithPriority returns a context whose reads of a backup server overtake all but one of the other waiting reads. It is for running
+// ops: their looks go stale, and the engine admits only a few of them at a time.
+func WithPriority(ctx context.Context) context.Context {
+	return context.WithValue(ctx, priorityKey{}, true)
+}
+
+// A noTurnError means that a reader has left the queue before its turn.
+type noTurnError struct{ cause error }
+
+func (e noTurnError) Error() string { return e.cause.Error() }
+
+func (e noTurnError) Unwrap() error { return e.cause }
+
+// HadNoTurn reports whether a read of a backup server has failed in writ's own queue. Such an error says nothing about the backup.
+func HadNoTurn(err error) bool { return errors.As(err, new(noTurnError)) }
 
 // A stall tells the waiting readers to give up.
 type stall struct {
@@ -46,28 +74,27 @@ func (s *stall) begin(cause error) {
 }
 
 func newLane() *lane {
-	l := &lane{worker: make(chan struct{}, 1)}
+	l := &lane{worker: make(chan struct{}, 1), turnstile: make(chan struct{}, 1)}
 	l.stall.Store(newStall())
 	return l
 }
 
-// do waits for its turn, and reads a path. Unless it is patient, it also gives up if its own read stalls. After an error, read may
-// still be running.
-func (l *lane) do(ctx context.Context, path string, patient bool, read func(context.Context) error) error {
+// do waits for its turn, and reads. After an error, the read may still be running.
+func (l *lane) do(ctx context.Context, r laneRead) error {
 	err := l.enter(ctx)
 	if err != nil {
-		return &api.RequestError{Method: http.MethodGet, Path: path, Err: err}
+		return &api.RequestError{Method: http.MethodGet, Path: r.path, Err: noTurnError{err}}
 	}
 
 	s := l.stall.Load()
 	stalled := s.began
-	if patient {
+	if r.patient {
 		stalled = nil
 	}
 
 	// Hanging up doesn't free the worker, and only the answer shows that it is free. So the read outlives its caller.
 	result := make(chan error, 1)
-	go func() { result <- l.send(context.WithoutCancel(ctx), read) }()
+	go func() { result <- l.send(context.WithoutCancel(ctx), r) }()
 
 	select {
 	case err = <-result:
@@ -77,7 +104,7 @@ func (l *lane) do(ctx context.Context, path string, patient bool, read func(cont
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
-	return &api.RequestError{Method: http.MethodGet, Path: path, Written: true, Err: err}
+	return &api.RequestError{Method: http.MethodGet, Path: r.path, Written: true, Err: err}
 }
 
 // enter takes the worker.
@@ -87,8 +114,26 @@ func (l *lane) enter(ctx context.Context) error {
 	}
 
 	s := l.stall.Load()
+	if ctx.Value(priorityKey{}) == nil {
+		err := s.await(ctx, l.turnstile)
+		if err != nil {
+			return err
+		}
+		defer func() { <-l.turnstile }()
+	}
+	return s.await(ctx, l.worker)
+}
+
+// await takes a place, unless the stall begins first.
+func (s *stall) await(ctx context.Context, place chan<- struct{}) error {
 	select {
-	case l.worker <- struct{}{}:
+	case <-s.began: // checked first, as select picks any of several ready cases
+		return s.cause
+	default:
+	}
+
+	select {
+	case place <- struct{}{}:
 		return nil
 	case <-s.began:
 		return s.cause
@@ -98,25 +143,30 @@ func (l *lane) enter(ctx context.Context) error {
 }
 
 // send reads, and gives the worker back once the host is done with it.
-func (l *lane) send(ctx context.Context, read func(context.Context) error) error {
+func (l *lane) send(ctx context.Context, r laneRead) error {
 	s, began := l.stall.Load(), time.Now()
-	noAnswer := fmt.Errorf("the backup server hasn't answered since %s, and writ waits up to two minutes before it asks again",
-		api.FormatTime(began))
+	noAnswer := fmt.Errorf("storage %s hasn't answered since %s, and writ waits up to two minutes before it asks that backup server again",
+		r.storage.Name, api.FormatTime(began))
+	hangs := func() {
+		l.hung.note(r.storage.datastore()) // first, so that the readers who give up can choose another lane
+		s.begin(noAnswer)
+	}
 
-	watch := time.AfterFunc(stallAfter, func() { s.begin(noAnswer) })
-	err := read(ctx)
+	watch := time.AfterFunc(stallAfter, hangs)
+	err := r.send(ctx)
 	inTime := watch.Stop()
 
 	switch took := time.Since(began); {
 	case mayStillRun(err, took):
-		s.begin(noAnswer)
+		hangs()
 		time.AfterFunc(workerTimeout-took, l.reopen)
 	case isServerOff(err): // each reader in the queue would wait seven seconds for the same error
 		s.begin(errors.New(api.Clip(api.AsStatus(err).Text())))
 		l.reopen()
 	case inTime:
 		<-l.worker
-	default:
+	default: // it was only slow
+		l.hung.forget(r.storage.datastore())
 		l.reopen()
 	}
 	return err

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/removal"
@@ -37,10 +39,13 @@ type Cluster struct {
 	userLists atomic.Bool // see lister
 	configs   configReads
 
+	stateReads singleflight.Group // see joinRead
+	hungLists  hangLog            // by path, see askStorage
+
 	mu     sync.Mutex
-	direct map[string]bool        // guarded by mu: nodes that answer at their own endpoint
-	starts map[string]*nodeStarts // guarded by mu, by node
-	lanes  map[laneKey]*lane      // guarded by mu
+	direct map[string]bool          // guarded by mu: nodes that answer at their own endpoint
+	starts map[string]*nodeStarts   // guarded by mu, by node
+	lanes  map[laneKey]*serverLanes // guarded by mu
 
 	oneSection map[int]string // guarded by mu: digests by VMID, see HasOneSection
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -79,11 +78,7 @@ func hasMovedGuest(status string) bool {
 	return status == "OK" || status == "migration problems" || strings.HasPrefix(status, "WARNINGS: ")
 }
 
-// An activeStorage is the key under which a look notes that a storage has listed a disk.
-type activeStorage nodeStorage
-
-// ListDisksAhead adds the lists of a guest's disks to the context's look. A storage that lists one of them is active, so the look
-// needn't ask for its status, which costs the host as much as a destroy.
+// ListDisksAhead adds the lists of a guest's disks to the context's look.
 func (cl *Cluster) ListDisksAhead(ctx context.Context, seen op.Observed) {
 	ctx, cancel := context.WithTimeout(cl.ReadOnce(ctx), 10*time.Second) // a storage that is off can hang
 	defer cancel()
@@ -91,9 +86,7 @@ func (cl *Cluster) ListDisksAhead(ctx context.Context, seen op.Observed) {
 	if err != nil {
 		return
 	}
-	if disks, _ := storages.Disks(ctx, seen.Node, op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.Volumes, nil); disks != nil {
-		for _, v := range disks.Volumes {
-			host.LookOf(ctx).Answers.Store(activeStorage{seen.Node, storages.StorageOf(v.ID).Name}, true)
-		}
-	}
+
+	// The read that needs a list reports its error.
+	_, _ = storages.Disks(ctx, seen.Node, op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.Volumes, nil)
 }

@@ -2,66 +2,202 @@ package inventory
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A list of a storage's content activates only that storage. The node's list activates all storages for disks, and holds a worker for
+// ten seconds for each NFS share that is silent. A storage's status is worse still: it also waits for backup servers (pve-storage
+// Storage.pm#storage_info). So writ asks the storage itself, and only asks the node if that proves nothing.
+
+const (
+	// ownListTimeout is how long a storage has to answer. The host needs ten seconds to find that an NFS server is off.
+	ownListTimeout = 12 * time.Second
+	// hungListPause is how long only the node is asked about a shared storage whose list has hung. That list may still hold a worker.
+	hungListPause = 5 * time.Minute
+)
+
+// An activeStorage is the key under which a look notes whether a storage is active.
+type activeStorage nodeStorage
+
+// A storageState is what a list proves about a storage.
+type storageState int
+
+const (
+	stateUnproven storageState = iota
+	stateActive
+	stateOff
 )
 
 // IsStorageActive asks a node whether it can use a storage for disks now.
-//
-// It never asks for the storage's status. For that, the host activates all storages, and waits seven seconds for each backup server
-// that is off. Only a list by content skips the others (pve-storage Storage.pm#storage_info).
 func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (bool, error) {
-	if look := host.LookOf(ctx); look != nil {
-		if _, active := look.Answers.Load(activeStorage{node, storage}); active {
-			return true, nil
-		}
+	all, err := joinRead(ctx, &cl.stateReads, "/storage", func(ctx context.Context) (all []Storage, _ error) {
+		err := cl.ReadCluster(ctx, "/storage", &all)
+		return all, err
+	})
+	if err != nil {
+		return false, err
 	}
 
-	path := "/nodes/" + url.PathEscape(node) + "/storage?content=images%2Crootdir"
-	var rows []struct {
-		Storage string    `json:"storage"`
-		Active  *api.Flag `json:"active"`
+	i := slices.IndexFunc(all, func(s Storage) bool { return s.Name == storage })
+	if i < 0 {
+		return false, fmt.Errorf("storage %s isn't defined, or token %s can't see it", storage, cl.TokenID)
 	}
-	err := cl.ReadNode(ctx, node, path, &rows)
-	if err != nil { // any other storage may be the cause
-		return cl.activates(ctx, node, storage)
-	}
-
-	for _, row := range rows {
-		switch {
-		case row.Storage != storage:
-		case row.Active == nil:
-			return false, fmt.Errorf("GET %s: the answer doesn't say whether storage %s is active", path, storage)
-		default:
-			return bool(*row.Active), nil
-		}
-	}
-	return cl.activates(ctx, node, storage)
+	return cl.isActive(ctx, node, all[i], 0)
 }
 
-// activates is IsStorageActive for a storage that the node's list doesn't show, such as one with other content types. A list of
-// its content activates only that storage, and with the highest VMID it opens no image.
-func (cl *Cluster) activates(ctx context.Context, node, storage string) (bool, error) {
-	err := cl.token().readBackups(ctx, backupRead{node, storage, contentPath(node, storage) + "?vmid=999999999", Optional}, new([]Volume))
-	if e := api.AsStatus(err); e != nil && api.MatchAny(ActivationFailures(), e.Text()) {
-		return false, nil
+// isActive is IsStorageActive for a known storage. Owner is a guest whose disks the look lists anyway, or 0.
+func (cl *Cluster) isActive(ctx context.Context, node string, s Storage, owner int) (bool, error) {
+	answers := new(sync.Map)
+	if look := host.LookOf(ctx); look != nil {
+		answers = &look.Answers
 	}
-	return err == nil, err
+	key := activeStorage{node, s.Name}
+	if state, known := answers.Load(key); known {
+		return state == stateActive, nil
+	}
+
+	state, err := cl.readState(ctx, node, s, owner)
+	if err != nil {
+		return false, fmt.Errorf("can't tell whether storage %s is active: %w", s.Name, err)
+	}
+
+	answers.Store(key, state)
+	return state == stateActive, nil
+}
+
+// readState returns stateActive or stateOff.
+func (cl *Cluster) readState(ctx context.Context, node string, s Storage, owner int) (storageState, error) {
+	brief, cancel := context.WithTimeout(ctx, ownListTimeout)
+	defer cancel()
+	state, unlisted := joinRead(brief, &cl.stateReads, contentPath(node, s.Name), func(ctx context.Context) (storageState, error) {
+		return cl.askStorage(ctx, node, s, owner)
+	})
+	if state != stateUnproven {
+		return state, nil
+	}
+
+	states, err := cl.askNode(ctx, node)
+	if err != nil {
+		return stateUnproven, fmt.Errorf("its own list doesn't show that, and the node's list needs all storages for disks: %w", err)
+	}
+	if state, listed := states[s.Name]; listed {
+		return state, nil
+	}
+	return stateActive, unlisted // the node's list omits storages with other content types
+}
+
+// askStorage returns what a storage's own list proves.
+func (cl *Cluster) askStorage(ctx context.Context, node string, s Storage, owner int) (storageState, error) {
+	path := contentPath(node, s.Name)
+	if slices.Contains(cl.hungLists.within(hungListPause), path) {
+		return stateUnproven, errors.New("its last list got no answer")
+	}
+
+	began := time.Now()
+	rows, err := cl.listFew(ctx, node, s, owner)
+
+	switch e := api.AsStatus(err); {
+	case err == nil && (len(rows) > 0 || s.listFailsIfOff()):
+		return stateActive, nil
+	case e != nil && api.MatchAny(activationFailures, e.Text()):
+		return stateOff, nil
+	case bool(s.Shared) && mayStillRun(err, time.Since(began)):
+		cl.hungLists.note(path)
+	}
+	return stateUnproven, err
+}
+
+// listFew lists the owner's disks on a storage. Without an owner it asks for the highest VMID, so that the host opens no image.
+func (cl *Cluster) listFew(ctx context.Context, node string, s Storage, owner int) (rows []Volume, err error) {
+	path := contentPath(node, s.Name) + "?vmid=999999999"
+	switch {
+	case s.IsBackupServer():
+		err = cl.token().readBackups(ctx, backupRead{node, s.Name, path, Optional}, &rows)
+	case owner == 0:
+		err = cl.ReadNode(ctx, node, path, &rows)
+	default:
+		return cl.VolumesOf(ctx, node, s.Name, owner)
+	}
+	return rows, err
+}
+
+// listFailsIfOff reports whether even an empty list proves that the storage is active. Thick LVM reports no error without its volume
+// group, nor iSCSI without a session (pve-storage LVMPlugin.pm and ISCSIPlugin.pm, #activate_storage). Third-party plugins may not either.
+func (s Storage) listFailsIfOff() bool {
+	return families[s.Type] != "" && s.Type != "lvm" && s.Type != "iscsi"
+}
+
+// askNode returns the states of all storages for disks, by name.
+func (cl *Cluster) askNode(ctx context.Context, node string) (map[string]storageState, error) {
+	path := "/nodes/" + url.PathEscape(node) + "/storage?content=images%2Crootdir"
+	return joinRead(ctx, &cl.stateReads, path, func(ctx context.Context) (map[string]storageState, error) {
+		var rows []struct {
+			Storage string    `json:"storage"`
+			Active  *api.Flag `json:"active"`
+		}
+		err := cl.ReadNode(ctx, node, path, &rows)
+		if err != nil {
+			return nil, err
+		}
+
+		states := make(map[string]storageState)
+		for _, row := range rows {
+			switch {
+			case row.Active == nil:
+				return nil, fmt.Errorf("GET %s: the answer doesn't say whether storage %s is active", path, row.Storage)
+			case bool(*row.Active):
+				states[row.Storage] = stateActive
+			default:
+				states[row.Storage] = stateOff
+			}
+		}
+		return states, nil
+	})
+}
+
+// joinRead calls read, or waits for the running read of the same path. So a storage that is off holds one worker, however many ops
+// ask about it. Hanging up wouldn't free that worker, so the read outlives its caller.
+func joinRead[T any](ctx context.Context, reads *singleflight.Group, path string, read func(context.Context) (T, error)) (T, error) {
+	var value T
+	if ctx.Err() == nil {
+		select {
+		case result := <-reads.DoChan(path, func() (any, error) { return read(context.WithoutCancel(ctx)) }):
+			value, _ = result.Val.(T)
+			return value, result.Err
+		case <-ctx.Done():
+		}
+	}
+	return value, &api.RequestError{Method: http.MethodGet, Path: path, Written: true, Err: ctx.Err()}
 }
 
 // ActivationFailures match the host's errors for a storage that is off (pve-storage Storage.pm#activate_storage, and its plugins).
-func ActivationFailures() []api.Pattern {
-	return api.WholeTexts(
-		`storage '[^'\n]+' is disabled`,
-		`storage '[^'\n]+' is not available on node '[^'\n]+'`,
-		`storage '[^'\n]+' is not online`,
-		`(?:unable to|could not) activate storage '(?s:.+)`,
-		`mount error: (?s:.+)`,
-	)
-}
+func ActivationFailures() []api.Pattern { return slices.Clone(activationFailures) }
+
+var activationFailures = api.WholeTexts(
+	`storage '[^'\n]+' is disabled`,
+	`storage '[^'\n]+' is not available on node '[^'\n]+'`,
+	`storage '[^'\n]+' is not online`,
+	`connection check for storage '[^'\n]+' failed - (?s:.+)`,
+	`(?:unable to|could not) activate storage '(?s:.+)`,
+	`mount error: (?s:.+)`,
+	`no such logical volume [^/\s]+/\S+`,
+	`activating LV '[^'\n]+' failed(?s:.*)`,
+	`failed to create content directory '(?s:.+)`,
+	`storage '[^'\n]+' uses directory [^\n]+ for multiple content types`,
+	`'[^'\n]+' is not a btrfs file system`,
+)
 
 // CheckStorages returns why a node can't use some of the storages, and the names of those that couldn't be checked.
 func (cl *Cluster) CheckStorages(ctx context.Context, node string, storages []string) (off, unchecked []string) {
@@ -70,6 +206,7 @@ func (cl *Cluster) CheckStorages(ctx context.Context, node string, storages []st
 		return nil, storages
 	}
 
+	all.checkTogether(ctx, node, storages)
 	for _, storage := range storages {
 		why, err := all.unusable(ctx, node, storage)
 		if err != nil {
@@ -79,4 +216,47 @@ func (cl *Cluster) CheckStorages(ctx context.Context, node string, storages []st
 		}
 	}
 	return off, unchecked
+}
+
+// A storageCheck says why a node can't use a storage, or why that is unknown.
+type storageCheck struct {
+	why op.Obstacle
+	err error
+}
+
+// unusable returns why a node can't remove anything from a storage; empty if it can.
+func (st *Storages) unusable(ctx context.Context, node, storage string) (op.Obstacle, error) {
+	st.checkTogether(ctx, node, []string{storage})
+	check := st.checks[nodeStorage{node, storage}]
+	return check.why, check.err
+}
+
+// checkTogether checks storages in parallel, unless they have been checked.
+func (st *Storages) checkTogether(ctx context.Context, node string, storages []string) {
+	var readers sync.WaitGroup
+	for _, storage := range storages {
+		at := nodeStorage{node, storage}
+		if st.checks[at] == nil {
+			check := new(storageCheck)
+			st.checks[at] = check
+			readers.Go(func() { check.why, check.err = st.whyUnusable(ctx, at) })
+		}
+	}
+	readers.Wait()
+}
+
+func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacle, error) {
+	s := st.byName(at.storage)
+	switch {
+	case s.Type == "":
+		return op.Becausef("storage %s is not defined any more", at.storage), nil
+	case bool(s.Disabled):
+		return op.Becausef("storage %s is disabled", at.storage), nil
+	case !s.On(at.node):
+		return op.Becausef("storage %s is not defined for node %s", at.storage, at.node), nil
+	}
+	if active, err := st.host.isActive(ctx, at.node, s.Storage, st.owner); active || err != nil {
+		return op.Obstacle{}, err
+	}
+	return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
 }

@@ -159,6 +159,7 @@ func IsNoStorage(err error, storage string) bool {
 type StorageUse struct {
 	Storage string     `json:"storage"`
 	Node    string     `json:"node"`
+	Type    string     `json:"plugintype"`
 	Status  string     `json:"status"`
 	Shared  api.Flag   `json:"shared"`
 	Used    api.Number `json:"disk"`

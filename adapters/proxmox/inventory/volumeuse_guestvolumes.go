@@ -42,6 +42,8 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 	if err != nil {
 		return seen, err
 	}
+	m.owner = g.VMID
+	m.checkTogether(ctx, seen.Node, storagesOf(volids))
 	if stray {
 		if seen.Stray, err = m.stray(ctx, seen.Node, g, volids); err != nil {
 			return seen, err
@@ -97,6 +99,13 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 	slices.Sort(seen.Clones)
 	seen.Clones = slices.Compact(seen.Clones)
 	return seen, nil
+}
+
+func storagesOf(volids []string) (names []string) {
+	for _, volid := range volids {
+		names = append(names, op.Target{Volume: volid}.Storage())
+	}
+	return names
 }
 
 // RequireActiveStorages adds a problem to seen for each volume that would stay behind only because its storage is down, such as

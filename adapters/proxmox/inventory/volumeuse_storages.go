@@ -16,7 +16,8 @@ type Storages struct {
 	rows   []storage
 	sizes  map[nodeStorage]int64
 	lists  map[nodeVolume]listing // what VolumesLike has listed
-	broken map[nodeStorage]string // why nodes can't use storages; empty if they can
+	checks map[nodeStorage]*storageCheck
+	owner  int // see Cluster.isActive
 }
 
 // A nodeStorage is a storage as one node has it.
@@ -40,7 +41,7 @@ func ReadStorages(ctx context.Context, h *Cluster) (*Storages, error) {
 	for i, s := range rows {
 		all[i] = storage{s}
 	}
-	return &Storages{host: h, rows: all, lists: make(map[nodeVolume]listing), broken: make(map[nodeStorage]string)}, nil
+	return &Storages{host: h, rows: all, lists: make(map[nodeVolume]listing), checks: make(map[nodeStorage]*storageCheck)}, nil
 }
 
 // byName returns a storage. If the cluster doesn't define it, only the name is set.
@@ -74,35 +75,6 @@ func (st *Storages) Everywhere(name string) bool {
 // on a share that each of them mounts, on a disk that all are connected to, or by a third-party plugin.
 func (s storage) perhapsShared() bool {
 	return s.Type == "dir" || s.Type == "lvm" || families[s.Type] == ""
-}
-
-// unusable returns why a node can't remove anything from a storage; empty if it can.
-func (st *Storages) unusable(ctx context.Context, node, storage string) (op.Obstacle, error) {
-	at := nodeStorage{node, storage}
-	if why, known := st.broken[at]; known {
-		return op.Because(why), nil
-	}
-	why, err := st.whyUnusable(ctx, at)
-	if err == nil {
-		st.broken[at] = why.String()
-	}
-	return why, err
-}
-
-func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacle, error) {
-	s := st.byName(at.storage)
-	switch {
-	case s.Type == "":
-		return op.Becausef("storage %s is not defined any more", at.storage), nil
-	case bool(s.Disabled):
-		return op.Becausef("storage %s is disabled", at.storage), nil
-	case !s.On(at.node):
-		return op.Becausef("storage %s is not defined for node %s", at.storage, at.node), nil
-	}
-	if active, err := st.host.IsStorageActive(ctx, at.node, at.storage); active || err != nil {
-		return op.Obstacle{}, err
-	}
-	return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
 }
 
 // size returns the size of a storage's file system or pool; 0 if it is unavailable or unknown. Nodes

@@ -74,3 +74,22 @@ func TestUnsettledProtectionOfBackupBlocksNoKeep(t *testing.T) {
 		})
 	}
 }
+
+func TestRunningDeletionOfBackupDelaysKeep(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		held, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "imgdel"})
+		sitetest.NoError(t, err)
+		upid := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/content/"+backUp(w, 105).VolID).Text()
+		w.Sign(w.Requests()[0])
+		<-held.Reached()
+
+		guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
+		_ = w.Service.Engine.WhileKeeping(t.Context(), guest, func() { t.Error("the keep didn't wait for the deletion") })
+
+		held.Release()
+		w.Ended(upid)
+		bubbletest.Tick()
+		sitetest.NoError(t, w.Service.Engine.WhileKeeping(t.Context(), guest, func() {}))
+	})
+}

@@ -1,0 +1,144 @@
+package proxmox_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// whyNoRestoreOnto surveys a restore as its op does, and returns the error or the obstacles.
+func (r *serverRig) whyNoRestoreOnto(storage string) string {
+	in := proxmoxtest.RestoreOf(pvesim.QEMU, r.archive)
+	in.Params.Storage = storage
+	seen, err := r.Host.Executors()[in.Class].Observe(r.T.Context(), host.Attempt{Nonce: proxmoxtest.Nonce, Intent: in})
+	if err != nil {
+		return err.Error()
+	}
+	return host.Obstacles(in, seen).String()
+}
+
+func (r *serverRig) addForDisks(name string, s pvesim.Storage) {
+	s.ID = name
+	s.Content = []string{"images", "rootdir"}
+	r.Sim.AddStorage(s)
+}
+
+func (r *serverRig) addSilentShares(n int) {
+	for i := range n {
+		r.addForDisks(fmt.Sprint("nas", i), pvesim.Storage{Type: "nfs", Silent: true})
+	}
+}
+
+func TestDeadDestinationIsRefusedAndNamed(t *testing.T) {
+	for name, dead := range map[string]pvesim.Storage{
+		"volume group": {Type: "lvm", VG: "gone"},
+		"thin pool":    {Type: "lvmthin", VG: "gone", ThinPool: "data"},
+		"ZFS pool":     {Type: "zfspool", Pool: "gone"},
+		"folder":       {Type: "dir", Path: "/mnt/gone", Offline: true},
+		"share":        {Type: "nfs", Silent: true},
+	} {
+		for _, shares := range []int{0, 2, 3} {
+			withBackupServer(t, func(t *testing.T, r *serverRig) {
+				r.addForDisks("dead", dead)
+				r.addSilentShares(shares)
+
+				want := "storage dead is not active"
+				if dead.Type == "lvm" && shares == 3 { // only the node's list would show it
+					want = "whether storage dead can take the disks"
+				}
+				if why := r.whyNoRestoreOnto("dead"); !strings.Contains(why, want) {
+					t.Errorf("%s beside %d silent shares: got %q, want %q", name, shares, why, want)
+				}
+			})
+		}
+	}
+}
+
+func TestNodeDecidesIfStoragesOwnListFails(t *testing.T) {
+	for name, fault := range map[string]cluster.Fault{
+		"unfamiliar error": {Kind: cluster.FaultAnswer, Status: 500, Reason: "rbd error"},
+		"no answer":        {Kind: cluster.FaultHold, Point: cluster.PointQueue, Delay: time.Minute},
+	} {
+		withBackupServer(t, func(t *testing.T, r *serverRig) {
+			fault.Path = "/nodes/*/storage/ceph/content"
+			fault.Times = -1
+			lists, err := r.Sim.Inject(fault)
+			r.must(err)
+
+			for _, off := range []bool{true, false} {
+				r.addForDisks("ceph", pvesim.Storage{Type: "rbd", Shared: true, Offline: off})
+				if why := r.whyNoRestoreOnto("ceph"); (why != "") != off {
+					t.Errorf("%s, off %t: got %q", name, off, why)
+				}
+				clocktest.Pass(time.Minute)
+			}
+			if fault.Kind == cluster.FaultHold && lists.Hits() != 1 {
+				t.Errorf("got %d hanging lists, want 1", lists.Hits())
+			}
+		})
+	}
+}
+
+func TestThickLVMWithGuestsDiskNeedsNoOtherStorage(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.addForDisks("san", pvesim.Storage{Type: "lvm"})
+		r.must(r.Sim.AddVolume(pvesim.Volume{VolID: "san:vm-107-disk-7", Node: "pve1", Size: 1 << 30}))
+		r.Sim.EditGuest(107, map[string]string{"scsi7": "san:vm-107-disk-7,size=1G"})
+		r.addSilentShares(3)
+
+		if why := r.whyNoRestoreOnto("san"); why != "" {
+			t.Errorf("got %q, want no obstacle", why)
+		}
+	})
+}
+
+func TestManyChecksOfSilentShareHoldOneWorker(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.addSilentShares(1)
+
+		began := time.Now()
+		atOnce(40, func(int) {
+			active, err := r.Host.IsStorageActive(t.Context(), "pve1", "nas0")
+			if took := time.Since(began); active || err != nil || took > 10*time.Second {
+				t.Errorf("got active %t and error %v after %s", active, err, took)
+			}
+		})
+	})
+}
+
+func TestPlanWarnsIfDisksDoNotFit(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind    pvesim.Kind
+		from    string
+		percent int64
+		warns   bool
+	}{
+		"full":                            {pvesim.QEMU, "local-lvm", 99, true},
+		"enough room":                     {pvesim.QEMU, "local-lvm", 1, false},
+		"a machine's old disk goes first": {pvesim.QEMU, "san", 99, false},
+		"a container's goes last":         {pvesim.LXC, "san", 99, true},
+	} {
+		withBackupServer(t, func(t *testing.T, r *serverRig) {
+			r.addForDisks("san", pvesim.Storage{Type: "lvm"})
+			r.Sim.FillStorage("san", c.percent)
+			r.Sim.DestroyGuest(107)
+			r.Guest(c.kind, func(g *pvesim.Guest) { g.Disks = []string{c.from + ":50"} })
+			in := proxmoxtest.RestoreOf(c.kind, r.backUp(107, "local"))
+			in.Params = op.Params{Archive: in.Params.Archive, Storage: "san"}
+
+			p := r.planWithin(0, in)
+			warnings := fmt.Sprint(p.Warnings())
+			if strings.Contains(warnings, "storage san (50 GiB needed") != c.warns || len(p.Obstacles) > 0 {
+				t.Errorf("%s: got the warnings %s and the obstacles %q", name, warnings, p.Obstacles)
+			}
+		})
+	}
+}
