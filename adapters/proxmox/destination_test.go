@@ -52,7 +52,7 @@ func TestDeadDestinationIsRefusedAndNamed(t *testing.T) {
 
 				want := "storage dead is not active"
 				if dead.Type == "lvm" && shares == 3 { // only the node's list would show it
-					want = "whether storage dead can take the disks"
+					want = "whether storage dead can take the disks, and that answer also waits for nas0, nas1, nas2"
 				}
 				if why := r.whyNoRestoreOnto("dead"); !strings.Contains(why, want) {
 					t.Errorf("%s beside %d silent shares: got %q, want %q", name, shares, why, want)
@@ -85,6 +85,23 @@ func TestNodeDecidesIfStoragesOwnListFails(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNodeDecidesAboutCephWithADataPool(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.addForDisks("ceph", pvesim.Storage{Type: "rbd", Shared: true})
+		for path, data := range map[string]string{
+			"/storage":            `[{"storage":"ceph","type":"rbd","content":"images","data-pool":"gone"}]`,
+			"/nodes/pve1/storage": `[{"storage":"ceph","active":0}]`,
+		} {
+			_, err := r.Sim.Inject(cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 200, Body: `{"data":` + data + `}`, Times: -1})
+			r.must(err)
+		}
+
+		if active, err := r.Host.IsStorageActive(t.Context(), "pve1", "ceph"); active || err != nil {
+			t.Errorf("got active %t and error %v", active, err)
+		}
+	})
 }
 
 func TestThickLVMWithGuestsDiskNeedsNoOtherStorage(t *testing.T) {

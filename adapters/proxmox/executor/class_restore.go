@@ -130,17 +130,21 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	}
 	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
 
-	ctx, cancel := context.WithTimeout(ctx, targetsTimeout)
+	limited, cancel := context.WithTimeout(ctx, targetsTimeout)
 	defer cancel()
-	off, unchecked := h.CheckStorages(ctx, seen.Node, archive.Targets(a.Intent.Params))
+	off, unchecked := h.CheckStorages(limited, seen.Node, archive.Targets(a.Intent.Params))
 	seen.Archive.StoragesOff = off
 	seen.Archive.StoragesUnchecked = unchecked
 
 	// A check that fails is no obstacle: the plan warns of it. But one that hangs shows that some storage is off, maybe this one.
-	if launches && ctx.Err() != nil && len(unchecked) > 0 && len(off) == 0 {
-		return fmt.Errorf("node %s doesn't say within %s whether storage %s can take the disks: "+
+	if launches && limited.Err() != nil && len(unchecked) > 0 && len(off) == 0 {
+		suspects := ""
+		if shares := h.SharesForDisks(ctx, seen.Node); len(shares) > 0 {
+			suspects = ", and that answer also waits for " + strings.Join(shares, ", ")
+		}
+		return fmt.Errorf("node %s doesn't say within %s whether storage %s can take the disks%s: "+
 			"disable the storages that are off, choose another storage, or restore to a free VMID",
-			seen.Node, targetsTimeout, strings.Join(unchecked, ", "))
+			seen.Node, targetsTimeout, strings.Join(unchecked, ", "), suspects)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -109,6 +110,8 @@ func (cl *Cluster) askStorage(ctx context.Context, node string, s Storage, owner
 	rows, err := cl.listFew(ctx, node, s, owner)
 
 	switch e := api.AsStatus(err); {
+	case err == nil && s.DataPool != "": // the list only reads the first pool
+		return stateUnproven, nil
 	case err == nil && (len(rows) > 0 || s.listFailsIfOff()):
 		return stateActive, nil
 	case e != nil && api.MatchAny(activationFailures, e.Text()):
@@ -165,6 +168,24 @@ func (cl *Cluster) askNode(ctx context.Context, node string) (map[string]storage
 		}
 		return states, nil
 	})
+}
+
+// SharesForDisks names the network shares for which a node's list of storages waits; none if they can't be read.
+func (cl *Cluster) SharesForDisks(ctx context.Context, node string) (names []string) {
+	var all []Storage
+	if cl.ReadCluster(ctx, "/storage", &all) != nil {
+		return nil
+	}
+
+	for _, s := range all {
+		hasDisks := strings.Contains(s.Content, "images") || strings.Contains(s.Content, "rootdir")
+		if hasDisks && (s.Type == "nfs" || s.Type == "cifs") && s.On(node) && !bool(s.Disabled) {
+			names = append(names, s.Name)
+		}
+	}
+
+	slices.Sort(names)
+	return names
 }
 
 // joinRead calls read, or waits for the running read of the same path. So a storage that is off holds one worker, however many ops

@@ -19,6 +19,7 @@ type Storage struct {
 	Type      string   `json:"type"`
 	Nodes     string   `json:"nodes"`
 	Pool      string   `json:"pool"`
+	DataPool  string   `json:"data-pool"` // a second Ceph pool, for the images' data
 	VGName    string   `json:"vgname"`
 	ThinPool  string   `json:"thinpool"`
 	Path      string   `json:"path"`
