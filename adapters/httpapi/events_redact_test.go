@@ -357,8 +357,22 @@ func TestDraftOfARequestIsShown(t *testing.T) {
 	}
 }
 
+func TestEveryEventThatNamesAnOpIsShownInItsOwnStream(t *testing.T) {
+	for _, row := range catalog.Rows() {
+		if _, namesOp := row.New().(op.Event); !namesOp {
+			continue
+		}
+
+		s := newSite(t)
+		write(t, s.store, eventstore.StreamID(row.Stream+string(nonce)), row.Type, []byte(`{"nonce":"`+nonce+`"}`))
+		if events, body := s.seen(t); events[0].Withheld != "" {
+			t.Errorf("%s: got %s, want the event's data", row.Type, body)
+		}
+	}
+}
+
 func TestMisplacedEventsAreWithheld(t *testing.T) {
-	for _, typ := range []string{op.TypeVoided, request.TypeMade, client.TypeOrdered} {
+	for _, typ := range []string{op.TypeVoided, op.TypeLateNo, request.TypeMade, client.TypeOrdered} {
 		s := newSite(t)
 		write(t, s.store, "a-stream", typ, []byte(`{"nonce":"`+nonce+`"}`))
 		if events, body := s.seen(t); events[0].Withheld != "data" || bytes.Contains(body, []byte(nonce)) {

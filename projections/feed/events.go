@@ -162,6 +162,8 @@ func ofOp(e *notice.Event, event op.Event) {
 		e.Outcome = notice.Failure
 	case *op.Voided:
 		e.User, e.Reason = event.VoidedBy, event.Reason
+	case *op.LateNo:
+		e.User, e.Reason = event.By, event.Reason
 	}
 	aim(e, h.Class, h.Target)
 }

@@ -16,14 +16,19 @@ import (
 // describeGuestOfOp adds what was signed and observed of an op's guest. It ignores the events after rec, so that a repeated
 // event has the same content.
 func (f Ledger) describeGuestOfOp(ctx context.Context, e *notice.Event, rec eventstore.Recorded) error {
-	for earlier, err := range f.Store.ReadStream(ctx, rec.Stream, 0) {
-		if _, damaged := errors.AsType[*eventstore.CorruptError](err); damaged {
+	stream := rec.Stream
+	if n, isLateNo := op.NonceIn(string(stream), op.LateNoPrefix); isLateNo {
+		stream = eventstore.StreamID(n.Stream())
+	}
+
+	for earlier, err := range f.Store.ReadStream(ctx, stream, 0) {
+		if _, damaged := errors.AsType[*eventstore.CorruptError](err); damaged || errors.Is(err, eventstore.ErrStreamNotFound) {
 			return nil // the event matters more than the name; audits report the damage
 		}
 		if err != nil {
 			return err
 		}
-		if earlier.Revision > rec.Revision {
+		if earlier.Position > rec.Position {
 			break
 		}
 		event, _ := op.Decode(earlier.Type, earlier.Data) // an unreadable event adds nothing

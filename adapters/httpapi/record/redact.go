@@ -87,6 +87,8 @@ func (f *feed) redact(ctx context.Context, rec eventstore.Recorded) (data []byte
 // misplaced reports whether an event names another op, request or client than its stream does.
 func misplaced(e catalog.Event, stream string) bool {
 	switch e := e.Value.(type) {
+	case *op.LateNo: // it has an op's header, but its own stream
+		return op.LateNoStream(e.Nonce) != stream
 	case op.Event:
 		n, ok := op.NonceOfStream(stream)
 		return !ok || op.HeaderOf(e).Nonce != n
