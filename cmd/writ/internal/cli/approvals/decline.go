@@ -86,6 +86,9 @@ func declinedText(w io.Writer, r *requests.OpRequest) {
 	w = console.SafeWriter{W: w}
 	fmt.Fprintf(w, "Declined: %s\n", cmp.Or(console.OneLine(r.Title), r.Class+" of "+apiclient.TargetText(r.Target, r.Name)))
 	guestText(w, r)
+	if r.Status != nil && r.Status.Damage != nil {
+		fmt.Fprintf(w, "  CAREFUL   %s\n", console.OneLine(r.Status.Damage.String()))
+	}
 	warnOfProtection(w, r)
 	warnOfRotations(w, r)
 }
