@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
@@ -103,6 +104,31 @@ func TestOwnVoidRecordsNoLateNo(t *testing.T) {
 		reject()
 
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
+	})
+}
+
+func TestKeylessOpRecordsNoLateNo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := undertakingOf(op.GuestStart)
+		h := newStillHost(u.seen)
+		w := newWorld(t, func(c *engine.Config) {
+			c.Host = h
+			c.Executors = map[op.Class]host.Executor{op.GuestStart: h}
+		})
+		p := policy()
+		p.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: gate.On{VMIDs: []string{"105"}}}}
+		if _, err := w.book.Enforce(t.Context(), p, op.Digest{}); err != nil {
+			t.Fatal(err)
+		}
+
+		defer close(h.HoldLaunches())
+		n := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: u.doc.Intent(), SubmittedBy: "ci"}).Nonce
+		synctest.Wait()
+
+		a := w.engine.Void(t.Context(), n, "bob", "still needed")
+		if noes := w.types(op.LateNoStream(n)); !a.State.IsAnnounced() || a.NoFurtherAttempt || len(noes) > 0 {
+			t.Errorf("got %+v and %v, want an announced op without a late no", a, noes)
+		}
 	})
 }
 

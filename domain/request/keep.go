@@ -104,7 +104,7 @@ func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest o
 // It voids a tool's repeats of the order, too. If that comes too late, the answer is about the repeat.
 func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	a := d.voidOne(ctx, n, by, reason)
-	if a.Outcome != job.Voided {
+	if a.Outcome != job.Voided && !a.NoFurtherAttempt {
 		return a
 	}
 

@@ -14,7 +14,7 @@ import (
 // Under a standing order, a tool's repeat is a new op, and tools are quicker than people. So a no to a failed order also ends the
 // repeats that are on record. The gateway sends later ones to people.
 
-// voidRepeats voids the repeats of an order that has just been voided. It returns the answer for one that it couldn't stop, or nil.
+// voidRepeats voids the repeats of an order that is void or has a late no. It returns the answer for one that it couldn't stop, or nil.
 func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, by, reason string) (unstopped *job.Answer) {
 	if !engine.IsCallersNo(ctx, by) {
 		return nil
@@ -22,7 +22,8 @@ func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, by, reason string) (
 
 	repeats, err := d.repeatsOf(ctx, n)
 	if err != nil {
-		return &job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "it can't run, but writ can't check for repeats of it: " + err.Error()}
+		detail := "it won't be tried again, but writ can't check for repeats of it: " + err.Error()
+		return &job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: detail}
 	}
 
 	for _, repeat := range repeats {
@@ -79,6 +80,19 @@ func (d *Desk) declineRepeats(ctx context.Context, n op.Nonce, by, reason string
 		return refused(reasonRunning, "", "too late: this order can't run again, but order %s has destroyed its guest", later.Short())
 	}
 	return nil
+}
+
+// declineQueuedRepeats finishes a decline that came too late. A repeat with other options doesn't join the running order: it waits for
+// the target, and would run next.
+func (d *Desk) declineQueuedRepeats(ctx context.Context, n op.Nonce, by, reason string) error {
+	o, err := d.loadOp(ctx, n)
+	if err != nil {
+		return unavailable("it has begun, and writ can't check for repeats of it: %v", journal.Redact(n, err))
+	}
+	if o.State == op.StateSucceeded || o.State == op.StateFailed { // it has had its effect, so later calls are new orders
+		return nil
+	}
+	return d.declineRepeats(ctx, n, by, reason)
 }
 
 // laterDestroy returns the op, of any caller, that has destroyed an order's guest since its attempt failed; empty if none is known.

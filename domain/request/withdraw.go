@@ -18,6 +18,9 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	reason = cmp.Or(reason, NoReason)
 
 	r, err := d.withdrawOne(ctx, by, n, reason)
+	if no, isRefused := errors.AsType[*RefusedError](err); isRefused && no.Reason == reasonRunning {
+		return r, cmp.Or(d.declineQueuedRepeats(ctx, n, by.Name, reason), err)
+	}
 	if err != nil || r.Wait != nil { // a keep bars the repeats
 		return r, err
 	}

@@ -13,8 +13,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -213,5 +215,119 @@ func TestExpiredFailureNeitherWarnsNorBlocksARequestersKeep(t *testing.T) {
 		})
 		sitetest.NoError(t, err)
 		sitetest.NoError(t, keep911(w, requester))
+	})
+}
+
+// With other options, a repeat doesn't join the running order. It waits for the target instead.
+func TestLateNoEndsTheRepeatThatWaitsBehindTheAttempt(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for _, no := range []string{"decline", "void", "keep"} {
+		t.Run(no, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := servicetest.NewWorld(t)
+				allow911(w, op.SnapshotRollback)
+				call := repeatables[op.SnapshotRollback](w)
+				release := holdTask(w)
+				injectFault(w, cluster.Fault{Kind: cluster.TaskFail, Stage: call.stage, Text: call.text})
+				w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/911/config")
+				sendWithoutWaiting(w, call.method, call.path)
+				clocktest.Pass(10 * time.Second)
+				first := lastCall(w)
+				sendWithoutWaiting(w, call.method, call.path+"?start=1")
+				clocktest.Pass(10 * time.Second)
+
+				switch no {
+				case "decline":
+					wantTooLate(t, decline(w, first), true)
+				case "keep":
+					wantTooLate(t, keep911(w, bob), true)
+				case "void":
+					if a := w.Service.Desk.Void(t.Context(), first, "bob", "still needed"); !a.NoFurtherAttempt {
+						t.Errorf("got %+v", a)
+					}
+				}
+				release()
+
+				if s := statusAfter(w, time.Minute, lastCall(w)); s.Nonce == first || s.Outcome != request.OutcomeDeclined {
+					t.Errorf("the repeat is %s: %s", s.Word(), s.Why)
+				}
+				w.WantSound()
+			})
+		})
+	}
+}
+
+func TestDeclineOfASucceededOrderLeavesTheNextCallAlone(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		call := repeatables[op.SnapshotRollback](w)
+		call.send(w)
+		first := lastCall(w)
+		w.Sign(w.Requests()[0])
+		clocktest.Pass(time.Minute)
+		call.send(w)
+
+		wantTooLate(t, decline(w, first), false)
+		if s := statusAfter(w, 0, lastCall(w)); s.Phase != request.PhaseWaiting {
+			t.Errorf("the next call is %s: %s", s.Word(), s.Why)
+		}
+	})
+}
+
+func TestCollectorsGetWhoSaidNoLateAndWhy(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewSite(t)
+		upTo := w.Collect()
+		w.Start()
+		defer holdTask(w)()
+		repeatables[op.GuestDestroy](w).send(w)
+		w.Sign(w.Requests()[0])
+		clocktest.Pass(time.Minute)
+
+		wantTooLate(t, decline(w, lastCall(w)), true)
+
+		events := upTo(op.TypeLateNo)
+		if e := events[len(events)-1]; e.User != "bob" || e.Reason != "still needed" || e.GuestName == "" {
+			t.Errorf("got %+v, want the caller, the reason and the guest's name", e)
+		}
+	})
+}
+
+func TestLateNoKeepsAWaitingGuestOnceItsFenceIsLifted(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const path = "/nodes/pve1/qemu/911"
+		w := servicetest.NewSite(t)
+		addPastTask(w)
+		w.Sim.PowerGuest(911, false)
+		w.Pace = journal.DefaultIntervals() // its fences stand for minutes
+		w.Conf.Host.Proxmox.User = simcluster.ServiceUser
+		w.Conf.Host.Proxmox.PasswordFile = writtest.File(t, "password", simcluster.AddServiceUser(w.Sim))
+		w.Start()
+
+		w.Call(w.Gateway, "GET", path+"/config") // WantSound expects a client
+		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: path})
+		destroy := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 911}}}
+		spec := request.Spec{Intent: destroy, Reason: "unused", In: 20 * time.Second}
+		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "eve"}, spec)
+		sitetest.NoError(t, err)
+		w.Sign(r)
+		w.Until("the lost request", func() bool { return countSent(w, "DELETE", path) > 0 })
+
+		wantTooLate(t, keep911(w, bob), true)
+		restartService(w) // so that only the ledger knows of the keep
+
+		s := statusAfter(w, 2*time.Minute, r.Nonce)
+		if s.Effect != op.EffectNone || configValue(w, 911, "protection") != "1" {
+			t.Errorf("got %+v, want a failure behind a fence", s)
+		}
+
+		s = statusAfter(w, 10*time.Minute, r.Nonce)
+		if s.Guest != bin.StateKept || s.KeptBy != bob.Name || configValue(w, 911, "protection") == "1" {
+			t.Errorf("got %+v, want bob's keep of an unprotected guest", s)
+		}
+		w.WantSound()
 	})
 }
