@@ -42,7 +42,8 @@ func writOf(w *servicetest.World, r request.Request, change func(*signedop.Docum
 func refuseWrits(w *servicetest.World, vmid, times int) {
 	intent := sitetest.Destroy105().Intent
 	intent.Target.Guest.VMID = vmid
-	for range times {
+	for i := range times {
+		intent.Target.Node = fmt.Sprint("pve", i) // identical repeats would only be counted
 		w.Service.Engine.RunSignedJob(w.T.Context(), job.Submission{Intent: intent, SubmittedBy: "<mallory>"})
 	}
 }
@@ -81,8 +82,10 @@ func TestReadersShowRefusedWrits(t *testing.T) {
 			t.Errorf("the report lacks %s: %v", want, err)
 		}
 
-		refuseWrits(w, 107, 205)
-		clocktest.Pass(time.Minute)
+		for range 6 {
+			refuseWrits(w, 107, 1)
+		}
+		clocktest.Pass(2 * time.Minute)
 		run(w, "refusals --limit 1", console.ExitOK, "5 refusals, only counted")
 		for _, line := range []string{"refusals --vmid 108", "audit why 106", "audit why 106 --verify"} {
 			run(w, line, console.ExitOK, "Some refusals were only counted")

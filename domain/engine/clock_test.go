@@ -85,7 +85,11 @@ func TestClockStepKeepsRefusalsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(roundClock)
 		w := newWorld(t, func(cfg *engine.Config) { cfg.Clock = c })
-		knock := func() { w.engine.RunSignedJob(context.Background(), job.Submission{Intent: order(web3()).Intent()}) }
+		var envelope []byte
+		knock := func() {
+			envelope = append(envelope, 'x') // an identical repeat would only be counted
+			w.engine.RunSignedJob(context.Background(), job.Submission{Intent: order(web3()).Intent(), Envelope: envelope})
+		}
 		knock()
 		c.set(time.Hour)
 		knock()

@@ -23,7 +23,8 @@ func newRefusalsCmd(a *app) *cobra.Command {
 		Long: `Lists the writs that the gate has refused, the newest first.
 ` + audit.OnlyClaimed + `
 
-Refusals that came too fast were only counted. Each count is one row, without a caller or a VMID.
+An identical repeat is recorded once a minute. After a burst of 200, so are a caller's other refusals.
+The rest are only counted. Each minute's count is one row, without a caller or a VMID.
 For calls that the gateway has refused, run writ changes --outcome refused.`,
 		Example: `  writ refusals
   writ refusals --vmid 105 --from 7d`,
