@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -134,6 +135,9 @@ func parseBare(s string) (*target, error) {
 		if len(given) != 1 {
 			return nil, fmt.Errorf("setting %s is given %d times", key, len(given))
 		}
+		if strings.HasSuffix(strings.ToLower(key), "file") && isTooLarge(given[0]) {
+			return nil, fmt.Errorf("setting %s: %s is a device or has more than %d bytes: name a PEM file", key, given[0], maxPEMBytes)
+		}
 		if !used {
 			delete(values, key)
 		}
@@ -160,6 +164,15 @@ func parseBare(s string) (*target, error) {
 	}
 	t.transport, err = transport(c)
 	return t, err
+}
+
+// maxPEMBytes has room for a system's whole bundle of authorities.
+const maxPEMBytes = 4 << 20
+
+// isTooLarge checks a file that the client library would read without a limit. The library reports a missing file itself.
+func isTooLarge(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && (info.Size() > maxPEMBytes || info.Mode()&os.ModeDevice != 0)
 }
 
 // checkSafe rejects valid settings that are unsafe for a ledger.

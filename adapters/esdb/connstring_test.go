@@ -16,11 +16,18 @@ func TestConnectionString(t *testing.T) {
 	if err := os.WriteFile(noCA, []byte("nothing"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	image := filepath.Join(t.TempDir(), "image")
+	if err := os.WriteFile(image, make([]byte, 5<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	tests := map[string]struct {
 		in          string
 		where, user string
 		refused     string // part of the error; empty: accepted
 	}{
+		"image as authority": {in: "esdb://db:2113?tlsCAFile=" + image, refused: "has more than"},
+		"image as key":       {in: "esdb://db:2113?userCertFile=" + noCA + "&userKeyFile=" + image, refused: "has more than"},
+
 		"one node":                {in: "esdb://node?tls=false", where: "node:2113"},
 		"node and port":           {in: "esdb://node:1113?tls=false", where: "node:1113"},
 		"with credentials":        {in: "esdb://ann:s3cret@node", where: "node:2113", user: "ann"},

@@ -18,6 +18,7 @@ type streamsService struct {
 
 	ledger   *ledger // reads the view
 	view     *linkView
+	reads    readLimit
 	writer   *writer         // nil: read-only
 	stopping context.Context //nolint:containedctx // ends subscriptions when the server stops
 	encoded  *encodedEvents  // nil if subscribers share no messages
@@ -29,6 +30,13 @@ func (s *streamsService) Read(req *streams.ReadReq, out streams.Streams_ReadServ
 	if err != nil {
 		return err
 	}
+
+	release, err := s.reads.acquire()
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	ctx := out.Context()
 	if err := s.refuseProjected(ctx, r); err != nil {
 		return readFailure(err)

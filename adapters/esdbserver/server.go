@@ -43,6 +43,10 @@ type Config struct {
 	Clock func() time.Time
 	// Options override the server's gRPC options. Interceptors run after authentication.
 	Options []grpc.ServerOption
+	// MaxReads limits the open subscriptions and reads of all clients. Further ones get RESOURCE_EXHAUSTED. 0: no limit.
+	MaxReads int
+	// MaxReadsSetting is the name under which that error tells operators to raise the limit.
+	MaxReadsSetting string
 }
 
 const (
@@ -97,6 +101,7 @@ func New(cfg Config) (*Server, error) {
 	s.grpc = grpc.NewServer(append(options, cfg.Options...)...)
 	view := newLinkView(cfg.Store)
 	service := &streamsService{ledger: &ledger{store: view, now: cfg.Clock}, view: view, stopping: stopping}
+	service.reads = newReadLimit(cfg)
 	if len(cfg.Options) == 0 { // an interceptor couldn't read a shared message
 		service.encoded = new(encodedEvents)
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,7 +44,7 @@ type stored struct {
 // Seen implements [leader.MarkStore]. An unreadable or damaged file is an error, and never
 // counts as a missing mark.
 func (f File) Seen(context.Context) (leader.Mark, bool, error) {
-	data, err := os.ReadFile(f.path)
+	data, err := f.read()
 	if errors.Is(err, os.ErrNotExist) {
 		return leader.Mark{}, false, nil
 	}
@@ -55,6 +56,23 @@ func (f File) Seen(context.Context) (leader.Mark, bool, error) {
 		return leader.Mark{}, false, fmt.Errorf("%s: %w", f.path, err)
 	}
 	return m, true, nil
+}
+
+// maxBytes is far more than a mark takes.
+const maxBytes = 64 << 10
+
+func (f File) read() ([]byte, error) {
+	file, err := os.Open(f.path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+
+	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
+	if len(data) > maxBytes {
+		return nil, fmt.Errorf("%s: not a high-water mark: more than %d bytes, this can't be the right file", f.path, maxBytes)
+	}
+	return data, err
 }
 
 func parse(data []byte) (leader.Mark, error) {

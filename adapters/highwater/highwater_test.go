@@ -99,3 +99,14 @@ func TestKeepDoesNotReplaceDevices(t *testing.T) {
 		t.Error("the device was replaced")
 	}
 }
+
+func TestSeenRejectsLargeFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "image")
+	if err := os.WriteFile(path, make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, _, err := highwater.At(path).Seen(t.Context()); err == nil || !strings.Contains(err.Error(), "more than") {
+		t.Errorf("got %v, want an error about the size", err)
+	}
+}

@@ -8,6 +8,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 )
 
+// usualEventReads limits the open subscriptions and reads on the port, unless limits.subscribers allows more.
+const usualEventReads = 512
+
 // An eventsPart lets EventStoreDB clients read the ledger, if configured.
 type eventsPart struct{ service *Service }
 
@@ -17,7 +20,10 @@ func (p eventsPart) start(_ context.Context, w *workers) error {
 	if c.EventsListen == "" || s.opts.SocketOnly {
 		return nil
 	}
-	conf := esdbserver.Config{Store: s.subscribed, Log: s.opts.Log}
+	conf := esdbserver.Config{
+		Store: s.subscribed, Log: s.opts.Log,
+		MaxReads: max(usualEventReads, s.opts.Config.Limits.Subscribers), MaxReadsSetting: "limits.subscribers",
+	}
 	var err error
 	if conf.TLS, _, err = c.EventsTLS.Load(s.opts.Log); err != nil {
 		return fmt.Errorf("serve.events_tls: %w", err)
