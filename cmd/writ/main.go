@@ -80,5 +80,8 @@ func main() {
 		stop()
 	}()
 	c := &console.Console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Now: time.Now}
+	if cleansUpHost(os.Args[1:]) {
+		ctx = untilHangup(ctx)
+	}
 	os.Exit(composestack.Run(ctx, c, os.Args[1:], run))
 }

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+func TestOnlySetupAndRehearsalsCatchHangups(t *testing.T) {
+	for line, want := range map[string]bool{"setup --yes": true, "--json rehearse": true, "serve --config setup": false} {
+		if got := cleansUpHost(strings.Fields(line)); got != want {
+			t.Errorf("writ %s: got %t", line, got)
+		}
+	}
+}
+
+func TestHangupInterruptsARehearsal(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("the tests run under nohup")
+	}
+
+	path := filepath.Join(t.TempDir(), "writ.yaml")
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var said strings.Builder
+	cmd := writCommand(t, "rehearse", "--config", path)
+	cmd.Stderr = &said
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	pipe, err := os.OpenFile(path, os.O_WRONLY, 0) // returns once the command is reading
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := cmd.Wait(); !strings.Contains(said.String(), "interrupted") {
+		t.Errorf("got %v and %q, want an orderly end", err, &said)
+	}
+}
