@@ -55,4 +55,10 @@ func TestSubmitAcceptsWritFile(t *testing.T) {
 	if p := problemOf(t, s.do(file)); p.Status != 415 || !strings.Contains(p.Detail, "application/vnd.writ+json") {
 		t.Errorf("got %d and %q, want 415 and the media type of a writ", p.Status, p.Detail)
 	}
+
+	file.header["Content-Type"] = "application/json"
+	file.body = `{"payloadType":"a writ","payload":"","signatures":[]}`
+	if p := problemOf(t, s.do(file)); p.Status != 422 || len(p.Errors) != 1 || !strings.Contains(p.Errors[0].Message, "vnd.writ+json") {
+		t.Errorf("got %+v, want 422 and the media type of a writ", p)
+	}
 }

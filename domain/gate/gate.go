@@ -205,6 +205,10 @@ func (p *Policy) authenticate(now time.Time, site Site, intent op.Intent, u *sig
 	signed, outcomes := u.Verify(p.trusted)
 	sigs := p.judge(now, outcomes)
 	if r, why := unusable("writ", sigs); r != "" {
+		if claimed := u.UnverifiedDocument().Audience; r == UnknownKey && claimed != site.Audience() {
+			why += fmt.Sprintf(". But first check the installation: the writ's audience is %s, and this is %s",
+				quote(claimed), quote(site.Audience()))
+		}
 		return refuse(r, why)
 	}
 	doc := signed.Document()

@@ -70,11 +70,22 @@ func unusable(noun string, sigs []signature) (Reason, string) {
 	for _, r := range []Reason{KeyRevoked, KeyExpired, BadSignature, UnknownKey} {
 		for _, s := range sigs {
 			if s.state == r {
-				return r, fmt.Sprintf("signatures: none is valid; %s: %s: sign with an enrolled, valid key", s.key, s.why)
+				return r, fmt.Sprintf("signatures: none is valid; %s: %s: %s", s.key, s.why, adviceFor(r))
 			}
 		}
 	}
 	panic("gate: internal error: signature in no state")
+}
+
+// adviceFor says what to do about a signature in a state other than Signed.
+func adviceFor(state Reason) string {
+	if state == BadSignature {
+		return "the document may have changed since it was signed, so get the original or sign it again"
+	}
+	if state == UnknownKey {
+		return "sign with an enrolled key, or enrol this one with writ people add-key"
+	}
+	return "sign with an enrolled, valid key"
 }
 
 // approve checks the role and its quorum. It returns one signer for each person who

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"mime"
@@ -186,23 +187,31 @@ const writType = "application/vnd.writ+json"
 // bufferWrit buffers the body of a submission, which may be a writ file. The intent then comes from the writ.
 func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && kind == "application/json" {
-		a.BufferBody(ctx, next)
-		return
-	}
-	envelope, p := route.ReadBody(w, r, writType, "application/json") // a 415 names both
+	sent, p := route.ReadBody(w, r, writType, "application/json") // a 415 names both
 	if p != nil {
 		w.Header().Set("Connection", "close")
 		route.SendProblem(w, p, a.Log)
 		return
 	}
-	writ, err := signedop.Parse(envelope)
+
+	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != writType { // ReadBody has checked the header
+		if isEnvelope(sent) {
+			wrongType := errors.New("this is a writ file: send it with the header Content-Type: " + writType)
+			route.SendProblem(w, route.InvalidField("body", wrongType), a.Log)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(sent))
+		next(ctx)
+		return
+	}
+
+	writ, err := signedop.Parse(sent)
 	if err != nil {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
 	body, err := json.Marshal(map[string]any{
-		"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(envelope),
+		"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(sent),
 	})
 	if err != nil {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
@@ -211,6 +220,14 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	next(ctx)
+}
+
+// isEnvelope reports whether a JSON body is a signed file instead of a submission.
+func isEnvelope(body []byte) bool {
+	var file struct {
+		PayloadType string `json:"payloadType"`
+	}
+	return json.Unmarshal(body, &file) == nil && file.PayloadType != ""
 }
 
 // describeWrit adds the writ file as a request body to the OpenAPI document.
