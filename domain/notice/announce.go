@@ -55,7 +55,7 @@ func OfRollback(id op.ID, r op.RollbackAccepted) *Notice {
 	return &Notice{
 		ID: "rollback-" + id.String(), Kind: Alarm, At: r.At, Title: "An older copy of the ledger was accepted",
 		Text: fmt.Sprintf("%s says: “%s”\n"+
-			"Events after that copy are missing from the record, and all earlier writs are void.", gate.Subject(r.By), r.Reason),
+			"Events after that copy are missing from the record, and all earlier writs are void.", gate.Subject(r.By), oneLine(r.Reason)),
 		Details: map[string]string{"user": r.By}, view: "record",
 	}
 }

@@ -151,7 +151,7 @@ func OfKeepWithWarning(e *bin.Kept, r request.Request, d signedop.Document, warn
 	}
 	n := &Notice{
 		ID: "bin-" + r.Nonce.Short() + "-kept", Kind: GuestRecycled, At: e.At, Title: nameOf(d) + " was kept, and won't be destroyed",
-		Text:    Plain(e.Reason) + "\nIf you still want it destroyed, make a new request.",
+		Text:    reasonText(e.By, e.Reason) + "\nIf you still want it destroyed, make a new request.",
 		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), alsoFor: Alarm,
 	}
 	n.Details["state"] = string(bin.StateKept)

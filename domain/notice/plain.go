@@ -1,9 +1,11 @@
 package notice
 
 import (
+	"regexp"
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -61,8 +63,37 @@ func Rewordings() []string {
 
 var everyday = strings.NewReplacer(Rewordings()...)
 
-// Reword returns a recorded text in everyday words. Its times stay as they are.
-func Reword(recorded string) string { return everyday.Replace(recorded) }
+// BeforeReason is a regular expression for the phrases after which a text quotes a person's reason. Such texts are on record, and
+// travel inside errors and other texts, so only the phrase shows that a reason follows. New texts should put a reason in “ and ”.
+const BeforeReason = `“|it was kept at |was kept by |was kept after this was requested: |shutdown was withdrawn: |` +
+	`it was declined: |the request has ended: |taken back(?::| before it ran:| by) |(?:was revoked|are frozen|frozen again) by |` +
+	`refused by \S+: `
+
+var (
+	beforeReason = regexp.MustCompile(BeforeReason)
+	lineEnds     = regexp.MustCompile(`[\n-\r\x{85}\x{2028}\x{2029}]+`)
+)
+
+// Reword returns a recorded text in everyday words. Its times stay as they are. Nothing marks the end of a person's reason, so all
+// that follows [BeforeReason] keeps its words, on one line.
+func Reword(recorded string) string {
+	at := beforeReason.FindStringIndex(recorded)
+	if at == nil {
+		return everyday.Replace(recorded)
+	}
+	return everyday.Replace(recorded[:at[1]]) + oneLine(recorded[at[1]:])
+}
+
+// oneLine keeps the second line of a person's text from passing for writ's own.
+func oneLine(words string) string { return lineEnds.ReplaceAllString(words, " ") }
+
+// reasonText returns why a caller or the service has ended an order. Only the service's reasons are reworded.
+func reasonText(by, reason string) string {
+	if bin.IsCaller(by) {
+		return PlainTimes(oneLine(reason))
+	}
+	return Plain(reason)
+}
 
 // Plain returns a recorded text in everyday words, and with its times as people read them.
 func Plain(recorded string) string { return text.PlainTimes(Reword(recorded)) }

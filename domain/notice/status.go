@@ -135,7 +135,7 @@ func ofEnd(kind Kind, r request.Request, d signedop.Document, at time.Time, titl
 		title += " by " + by
 	}
 	return &Notice{
-		ID: fmt.Sprintf("request-%s-%d-%s", r.Nonce.Short(), r.MadeAt.Unix(), kind), Kind: kind, At: at, Title: title, Text: Plain(reason),
-		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce),
+		ID: fmt.Sprintf("request-%s-%d-%s", r.Nonce.Short(), r.MadeAt.Unix(), kind), Kind: kind, At: at, Title: title,
+		Text: reasonText(by, reason), Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce),
 	}
 }

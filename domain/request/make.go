@@ -236,6 +236,8 @@ type draftRequest struct {
 
 // draft reads the target, and writes the document.
 func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (draftRequest, error) {
+	spec.Reason = signedop.TidyReason(spec.Reason)
+
 	none := func(err error) (draftRequest, error) { return draftRequest{}, err }
 	in := spec.Intent.Clone()
 	switch {

@@ -62,7 +62,7 @@ func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftR
 		}
 	}
 	if c.WhyNot != "" {
-		r.doc.Reason = text.Shorten(r.doc.Reason+". "+c.WhyNot, signedop.MaxReasonBytes)
+		r.doc.Reason = text.Shorten(signedop.TidyReason(r.doc.Reason+". "+c.WhyNot), signedop.MaxReasonBytes)
 		return nil
 	}
 	r.doc = c.Document

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // This file makes untrusted text from a ledger safe to display.
@@ -28,7 +29,7 @@ func SafeText(s string, most int) string {
 	if len(s) > 2*most {
 		s = s[:2*most]
 	}
-	s = strings.Map(func(r rune) rune {
+	s = text.MapKeepingJoiners(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
 			return ' '
 		}

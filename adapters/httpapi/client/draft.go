@@ -64,7 +64,7 @@ func (c *Client) SignWrit(ctx context.Context, r Request, key signedop.Signer) (
 	return signedop.Seal(signedop.Document{
 		Version: signedop.Version, Nonce: op.NonceOf(random), Audience: session.Audience,
 		Class: r.Intent.Class, Target: op.Target{Node: plan.Target.Node, Guest: r.Intent.Target.Guest}, Params: r.Intent.Params,
-		Expect: *plan.Expect, Role: cmp.Or(r.Role, "operator"), RequestedBy: owner, Reason: r.Reason,
+		Expect: *plan.Expect, Role: cmp.Or(r.Role, "operator"), RequestedBy: owner, Reason: signedop.TidyReason(r.Reason),
 		NotBefore: now, ExpiresAt: now.Add(validFor),
 	}, key)
 }

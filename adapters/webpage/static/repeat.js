@@ -18,7 +18,7 @@ function afterNo({ late_no: no, outcome, remedy }) {
 
   return element('section', { class: 'note look', key: 'after-no' }, icon('alert'), element('div', {},
     element('h2', {}, 'It won’t be tried again'),
-    !!no && element('p', {}, `${no.by || 'A caller'} said no while it was running: ${no.reason}`),
+    !!no && element('p', {}, `${no.by || 'A caller'} said no while it was running: “${no.reason}”`),
     !!protection && element('p', {}, plain(protection))));
 }
 

@@ -43,3 +43,5 @@ export const rewordings = new Map([
   ["has taken over with epoch", "has taken over as leader number"],
   ["this one held epoch", "this one was number"],
 ]);
+
+export const beforeReason = /“|it was kept at |was kept by |was kept after this was requested: |shutdown was withdrawn: |it was declined: |the request has ended: |taken back(?::| before it ran:| by) |(?:was revoked|are frozen|frozen again) by |refused by \S+: /;

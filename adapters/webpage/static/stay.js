@@ -6,7 +6,7 @@ import { element, icon } from './element.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
-import { fullStop, guestState, holdText, lacksApproval, noReason, quotedReason, runsAt, targetText } from './words.js';
+import { fullStop, guestState, guestWhy, holdText, lacksApproval, noReason, quotedReason, runsAt, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ status, missing, signed, needed }) {
@@ -22,7 +22,7 @@ export const isMoving = g => isLeaving(g) || guestState(g) === 'entering';
 
 // keptText says what a keep has done, by the state that the service has recorded.
 export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
-  const more = fullStop((why.startsWith(reason) ? why.slice(reason.length) : why).replace(/^; /, ''));
+  const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why);
   const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
   return `${targetText(g)} ${done}. ${more}`.trim();
 }
@@ -186,7 +186,7 @@ export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
-  const more = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')]
+  const more = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', guestWhy(state, g.why)]
     .filter(Boolean).join(' ');
   return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),

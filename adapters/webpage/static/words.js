@@ -4,7 +4,7 @@ import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 import { decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn } from './phrases.js';
-import { rewordings } from './rewordings.js';
+import { beforeReason, rewordings } from './rewordings.js';
 import { withReadersTimes } from './time.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
@@ -174,7 +174,7 @@ export function interruptionOf({ class: name, plan: { stops } }) {
 // whyText returns in a sentence or two why an operation was blocked or has failed. `before` is the
 // name that the guest had when people signed.
 export function whyText(op, before) {
-  if (op.state === 'voided') return op.ended_by ? quotedReason(op.detail) : fullStop(op.detail ?? '');
+  if (op.state === 'voided') return op.ended_by ? quotedReason(op.status?.why || op.detail) : fullStop(op.detail ?? '');
   if (isRetried(op)) return fullStop(op.status.why ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
   if (op.state === 'succeeded' && op.status?.why) return fullStop(op.status.why);
@@ -210,11 +210,28 @@ export const capital = text => text.slice(0, 1).toUpperCase() + text.slice(1);
 
 const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('|'), 'g');
 
-// plain puts a text of the service into everyday words.
-export const plain = text => withReadersTimes(text.replace(recordedPhrases, phrase => rewordings.get(phrase)));
+/**
+ * plain puts a text of the service into everyday words, up to where it quotes a person's reason.
+ * @param {string} text
+ */
+export function plain(text) {
+  const found = beforeReason.exec(text);
+  const end = found ? found.index + found[0].length : text.length;
+  return withReadersTimes(text.slice(0, end).replace(recordedPhrases, phrase => rewordings.get(phrase)) + text.slice(end));
+}
 
 // fullStop makes a sentence of a text of the service.
 export const fullStop = text => text && `${capital(plain(text))}${/[.!?”]$/.test(text) ? '' : '.'}`;
+
+/**
+ * guestWhy makes a sentence of why a guest is in its state. After a keep, that begins with a person's reason, whose words stay.
+ * @param {string | undefined} state
+ * @param {string} why
+ */
+export function guestWhy(state, why = '') {
+  if (state !== 'leaving' && state !== 'kept') return fullStop(why);
+  return why && `${capital(withReadersTimes(why))}${/[.!?”]$/.test(why) ? '' : '.'}`;
+}
 
 // sentence begins with a capital letter, unless it begins with a guest's name.
 const sentence = text =>

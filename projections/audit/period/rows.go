@@ -337,8 +337,8 @@ func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Re
 	if len(s.LeftBehind) > 0 {
 		row.LeftBehind = texts(s.LeftBehind)
 	}
-	if evidence != nil && len(evidence.Reasons) > 0 {
-		row.Evidence = strings.TrimPrefix(row.Evidence+"; "+text(strings.Join(evidence.Reasons, "; ")), "; ")
+	if more := reasonsBesides(row.Evidence, evidence); more != "" {
+		row.Evidence = strings.TrimPrefix(row.Evidence+"; "+more, "; ")
 	}
 	if r == nil {
 		return
@@ -346,6 +346,16 @@ func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Re
 	by := approvalOf(requester{}, r.Signers, p.newAmong(r.Signers, row.Ended, nil), r.Role, r.PolicySerial)
 	row.Evidence = fmt.Sprintf("%s said: “%s”", strings.Join(by.Approvers, ", "), text(r.Reason))
 	row.settlements = append(row.settlements, settlement{by, row.Ended, row.Evidence})
+}
+
+// reasonsBesides returns the evidence that a failure's message doesn't already contain.
+func reasonsBesides(message string, evidence *op.Evidence) string {
+	if evidence == nil {
+		return ""
+	}
+
+	isSaid := func(reason string) bool { return strings.Contains(message, text(reason)) }
+	return text(strings.Join(slices.DeleteFunc(slices.Clone(evidence.Reasons), isSaid), "; "))
 }
 
 // damagedEvent keeps an op in the report although its stream can't be followed. Otherwise damage could hide it.

@@ -23,3 +23,10 @@ func TestReportCountsRecreatedContainerAsAnotherGuest(t *testing.T) {
 		t.Errorf("got %d guests, want 2", got)
 	}
 }
+
+func TestReportDoesNotRepeatEvidence(t *testing.T) {
+	evidence := &op.Evidence{Reasons: []string{"disk 0 is gone", "the guest is locked"}}
+	if got := reasonsBesides("the target is half done: disk 0 is gone", evidence); got != "the guest is locked" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -38,6 +38,15 @@ export function isText(text, maxBytes = 512) {
   return text.trim() === text && !Array.from(text).some(isDeceptive);
 }
 
+/**
+ * tidyReason joins the lines of a typed reason, drops invisible marks and trims the ends, as signedop.TidyReason does.
+ * @param {string} typed
+ */
+export function tidyReason(typed) {
+  const line = typed.replace(/ *(?:[\t-\r\u0085\u2028\u2029] *)+/g, ' ');
+  return Array.from(line).filter(c => !isDeceptive(c) || /[\p{Cc}\p{Co}\ufffd]/u.test(c)).join('').trim();
+}
+
 const matches = pattern => text => pattern.test(text);
 
 export const isName = matches(/^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/);

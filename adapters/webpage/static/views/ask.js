@@ -4,6 +4,7 @@ import { textOf } from '../api.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, stateText } from '../facts.js';
 import { classes, parameters } from '../order/classes.js';
+import { tidyReason } from '../order/text.js';
 import { totalSize } from '../order/words.js';
 import { decodeObstacle, isStillRunning } from '../phrases.js';
 import { dayText } from '../time.js';
@@ -131,7 +132,7 @@ export async function show(place, [type, vmid], context) {
     if (state.busy) return;
     const began = Date.now();
     try {
-      const body = { intent: intentOf(form, guests), reason: form.get('reason').trim() };
+      const body = { intent: intentOf(form, guests), reason: tidyReason(form.get('reason')) };
       for (const name of ['valid_for', 'role']) if (form.get(name)?.trim()) body[name] = form.get(name).trim();
       for (const name of ['strict', 'shut_down']) if (form.get(name)) body[name] = true;
       if (Number(form.get('days')) > 0) body.in = `${form.get('days')}d`;
@@ -152,7 +153,7 @@ export async function show(place, [type, vmid], context) {
   async function whatBecame(form, began) {
     try {
       const { requests } = await get('/v1/requests?state=open&limit=50');
-      const matchesForm = r => r.class === form.get('class') && r.reason === form.get('reason').trim();
+      const matchesForm = r => r.class === form.get('class') && r.reason === tidyReason(form.get('reason'));
       const isRecent = r => Date.parse(r.made_at) >= began - 60_000;
       const made = requests.find(r => r.asked_by === session.name && matchesForm(r) && isRecent(r));
       if (made) return element('a', { href: `#/request/${made.nonce}` }, 'But the request is on record.');

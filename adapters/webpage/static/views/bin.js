@@ -9,7 +9,7 @@ import { readOrder } from '../order/document.js';
 import { mayDestroyNow } from '../order/signing.js';
 import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, capital, countText, fullStop, guestState, holdText, kindText, lacksApproval, runsAt, targetText } from '../words.js';
+import { askerText, capital, countText, guestState, guestWhy, holdText, kindText, lacksApproval, runsAt, targetText } from '../words.js';
 
 const soon = 2 * 86_400_000; // ms
 
@@ -159,7 +159,7 @@ const noBackup = () => element('small', { class: 'look' }, element('span', { cla
 
 // dayOf says when a guest is destroyed, and what is missing for that.
 function dayOf(g) {
-  const why = element('small', {}, fullStop(g.why ?? ''));
+  const why = element('small', {}, guestWhy(guestState(g), g.why));
   if (holdText(g)) return [stateText('look', holdText(g)), g.why && why];
   switch (guestState(g)) {
     case 'leaving': return ['Never, because it was kept', why];

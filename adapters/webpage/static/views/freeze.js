@@ -4,6 +4,7 @@ import { textOf } from '../api.js';
 import { element, renew } from '../element.js';
 import { base64, bytesOf, hex } from '../order/bytes.js';
 import { payloadOf, readUnfreeze, unfreezes } from '../order/document.js';
+import { tidyReason } from '../order/text.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { time } from '../time.js';
@@ -98,7 +99,7 @@ export async function show(place, _params, context) {
       const now = Math.floor(Date.now() / 1000);
       const payload = payloadOf({
         version: 1, nonce: hex(crypto.getRandomValues(new Uint8Array(16))), audience: session.audience, freeze: number, role: role.name,
-        requested_by: form.get('asked') ?? me, reason: form.get('why').trim(),
+        requested_by: form.get('asked') ?? me, reason: tidyReason(form.get('why')),
         not_before: instant(now), expires_at: instant(now + Math.min(validFor, secondsOf(role.max_lifetime))),
       });
       readUnfreeze(payload); // an invalid reason fails before the passkey is asked

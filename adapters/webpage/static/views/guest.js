@@ -3,7 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
 import { isMoving, keeper, requester, stayNote } from '../stay.js';
-import { dayText, time } from '../time.js';
+import { dayText, time, withReadersTimes } from '../time.js';
 import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
 
 export async function show(place, [number, order], context) {
@@ -123,9 +123,13 @@ const colours = {
   destroyed: 'final', outside: 'harm', missing: 'harm', failed: 'look', unknown: 'look', stranded: 'look', kept: 'safe', protected: 'safe',
 };
 
+// Entries of these kinds end with a person's reason.
+const withReasons = ['requested', 'withdrawn', 'kept', 'late-no'];
+
 function line({ at, kind, text, order }, index) {
   const view = ['destroyed', 'done', 'failed', 'unknown', 'protected', 'withdrawn', 'kept'].includes(kind) && order && `#/op/${order}`;
+  const words = withReasons.includes(kind) ? withReadersTimes(text) : plain(text);
   return element('li', { key: `${at} ${index}`, class: colours[kind] },
     element('span', {}, dayText(new Date(at)), ' ', time(at, 'clock')),
-    element('div', {}, view ? element('a', { href: view }, plain(text)) : plain(text)));
+    element('div', {}, view ? element('a', { href: view }, words) : words));
 }

@@ -6,6 +6,7 @@ import { element, icon, renew } from '../element.js';
 import { describe, inHost } from '../facts.js';
 import { base64, bytesOf, fromBase64, hex, sha256 } from '../order/bytes.js';
 import { payloadOf, readResolution, resolutions } from '../order/document.js';
+import { tidyReason } from '../order/text.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { claimWords } from '../order/words.js';
@@ -152,7 +153,7 @@ export async function show(place, [nonce, handedOn], context) {
       const payload = payloadOf({
         version: 1, nonce, audience: session.audience, attempt: item.attempt, revision: item.revision,
         verdict: claims[effect][0], effect, role: form.get('role') ?? roles[0].name,
-        requested_by: form.get('asked'), not_before: at(now), expires_at: at(now + validFor * 1000), reason: form.get('why').trim(),
+        requested_by: form.get('asked'), not_before: at(now), expires_at: at(now + validFor * 1000), reason: tidyReason(form.get('why')),
       });
       state.draft = await draftOf({ payload: base64(payload), payloadType: resolutions.type, signatures: [] }, nonce);
       Object.assign(state, { said: '', own: true });

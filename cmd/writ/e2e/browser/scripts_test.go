@@ -49,5 +49,5 @@ func TestPageRewordsAsNoticesDo(t *testing.T) {
 	for pair := range slices.Chunk(notice.Rewordings(), 2) {
 		fmt.Fprintf(&script, "  [%q, %q],\n", pair[0], pair[1])
 	}
-	golden.Compare(t, staticFolder+"/rewordings.js", script.String()+"]);\n")
+	golden.Compare(t, staticFolder+"/rewordings.js", script.String()+"]);\n\nexport const beforeReason = /"+notice.BeforeReason+"/;\n")
 }

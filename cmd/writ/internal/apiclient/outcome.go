@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
 )
 
 // answerTimeout covers the slowest changes: the service may read the host, claim an op or raise a
@@ -83,7 +84,12 @@ func (f Failure) text(w io.Writer) {
 }
 
 func problemText(w io.Writer, p *route.Problem) {
-	fmt.Fprintf(w, "%s: %s\n", p.Reason, console.Plain(p.Detail))
+	detail := p.Detail
+	if reason := gate.Reason(p.Reason); reason == gate.Expired || reason == gate.NotYetValid {
+		detail = console.ExactTimes(detail) // its two times may be seconds apart
+	}
+
+	fmt.Fprintf(w, "%s: %s\n", p.Reason, console.Plain(detail))
 	for _, e := range p.Errors {
 		if !strings.Contains(p.Detail, e.Message) {
 			fmt.Fprintf(w, "  %s: %s\n", e.Location, e.Message)
@@ -134,6 +140,9 @@ func (o OpOutcome) Text(w io.Writer) {
 			refusal.Nonce = ""
 		}
 		problemText(w, &refusal)
+		if !o.OfRequest && refusal.OpID != "" && refusal.NonceShort != "" {
+			fmt.Fprintf(w, "  listed as %s\n", strings.TrimSuffix(refusal.NonceShort, "…"))
+		}
 	case o.Code == console.ExitFailed:
 		fmt.Fprintf(w, "not delivered: %s\n", o.Error)
 	case o.Benign:

@@ -198,7 +198,7 @@ func StatusText(s *request.Status) string {
 		line += " by " + s.EndedBy
 	}
 	if s.Why != "" {
-		line += ": " + console.Plain(s.Why)
+		line += ": " + console.Reason(s.Why, s.EndedBy != "")
 	}
 	return console.OneLine(line)
 }

@@ -288,7 +288,7 @@ func checkFilledIn(path string) error {
 		return nil // a pipe is read once
 	}
 	if files.Holds(path, Shipped) {
-		return fmt.Errorf("config %s: not filled in yet: run writ setup, or writ init %s", path, filepath.Dir(path))
+		return fmt.Errorf("config %s: not filled in yet: run writ setup, or writ init %s", path, files.ShellQuote(filepath.Dir(path)))
 	}
 	data, err := files.Read(path, files.MaxYAMLBytes)
 	if err != nil {
@@ -303,7 +303,7 @@ func checkFilledIn(path string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("config %s: holds nothing: move it away, then run writ setup, or writ init %s", path, filepath.Dir(path))
+	return fmt.Errorf("config %s: holds nothing: move it away, then run writ setup, or writ init %s", path, files.ShellQuote(filepath.Dir(path)))
 }
 
 // ShippedPolicy is the /etc/writ/policy.yaml of packages. Like Shipped it must never change.

@@ -208,6 +208,9 @@ func flagError(cmd *cobra.Command, err error) error {
 // FlagHints are a command's annotations for flags that people expect, but that it lacks. Each says what to use instead.
 type FlagHints = map[string]string
 
+// synonyms maps flags that people know from other programs to writ's.
+var synonyms = map[string][]string{"since": {"from"}, "vmid": {"qemu", "lxc"}}
+
 func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	name, dashes := unknown.GetSpecifiedName(), "--"
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
@@ -218,6 +221,8 @@ func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	meant := "."
 	if hint, ok := cmd.Annotations["--"+name]; ok {
 		meant = ". " + hint + "."
+	} else if others := synonyms[name]; others != nil && slices.Contains(known, others[0]) {
+		meant = "; did you mean --" + strings.Join(others, " or --") + "?"
 	} else if near := text.Nearest(name, known); near != "" {
 		meant = "; did you mean --" + near + "?"
 	}

@@ -199,19 +199,19 @@ func wrap(text string, width int) []string {
 // OneLine keeps untrusted text on its line. Reasons and the host's task logs must not be able to
 // fake lines of output.
 func OneLine(s string) string {
-	return strings.NewReplacer("\r\n", " ", "\n", " ", "\t", " ").Replace(s)
+	return strings.NewReplacer("\r\n", " ", "\n", " ", "\t", " ", "\u2028", " ", "\u2029", " ").Replace(s)
 }
 
 // Safe replaces control characters, which untrusted text could use to manipulate the terminal.
-func Safe(text string) string {
-	return strings.Map(func(r rune) rune {
+func Safe(s string) string {
+	return text.MapKeepingJoiners(func(r rune) rune {
 		isLayout := r == '\n' || r == '\t'
 		isControl := unicode.IsControl(r) || unicode.Is(unicode.Cf, r)
 		if isControl && !isLayout {
 			return '·'
 		}
 		return r
-	}, strings.ToValidUTF8(text, "·"))
+	}, strings.ToValidUTF8(s, "·"))
 }
 
 // A SafeWriter prints text for people: it is [Safe], and has its times as people read them.

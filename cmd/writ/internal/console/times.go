@@ -18,6 +18,14 @@ func ExactTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04:0
 // Plain returns a recorded text in everyday words, and with its times as people read them.
 func Plain(recorded string) string { return PlainTimes(notice.Reword(recorded)) }
 
+// Reason returns a recorded reason on one line. If a person may have written any of it, its words stay as they are.
+func Reason(recorded string, byPerson bool) string {
+	if byPerson {
+		return OneLine(PlainTimes(recorded))
+	}
+	return OneLine(Plain(recorded))
+}
+
 // PlainTimes only rewords the times of a recorded text.
 func PlainTimes(recorded string) string { return text.PlainTimesIn(recorded, time.Local) }
 

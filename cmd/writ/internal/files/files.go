@@ -15,6 +15,12 @@ import (
 	"github.com/writ-pve/writ/internal/textfile"
 )
 
+// MaxLineBytes bounds a file that holds one value, such as a time or a position.
+const MaxLineBytes = 1 << 10
+
+// ErrTooLarge means that a file exceeds its limit.
+var ErrTooLarge = errors.New("this can't be the right file")
+
 // Read reads a file of at most limit bytes.
 func Read(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path) //nolint:gosec // the person names the file
@@ -27,7 +33,7 @@ func Read(path string, limit int64) ([]byte, error) {
 		return nil, Error("read", path, err)
 	}
 	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("read %s: more than %d bytes, this can't be the right file", path, limit)
+		return nil, fmt.Errorf("read %s: more than %d bytes, %w", path, limit, ErrTooLarge)
 	}
 	return data, nil
 }
@@ -270,4 +276,13 @@ func ShellWord(word string) string {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// ShellWords quotes each word for a shell, and joins them.
+func ShellWords(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = ShellWord(word)
+	}
+	return strings.Join(quoted, " ")
 }

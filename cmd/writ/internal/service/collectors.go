@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -41,7 +40,7 @@ type sentChanges string
 
 // Load implements notice.Progress.
 func (file sentChanges) Load(context.Context) (after eventstore.Cursor, found bool, err error) {
-	text, err := os.ReadFile(string(file))
+	text, err := files.Read(string(file), files.MaxLineBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return after, false, nil
 	}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 // maxPause is the longest time between two steps of the request desk while the service works.
@@ -19,7 +21,7 @@ type heartbeatFile struct {
 }
 
 func (s *heartbeatFile) last() time.Time {
-	saved, _ := os.ReadFile(s.path) // a missing file doesn't parse either
+	saved, _ := files.Read(s.path, files.MaxLineBytes) // a missing file doesn't parse either
 	at, err := time.Parse(time.RFC3339+"\n", string(saved))
 	if err != nil || at.After(time.Now()) {
 		return time.Time{}

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // Options configure the cluster.
@@ -168,7 +169,7 @@ func readFormer(dir string) former {
 		return string(text)
 	}
 	f := former{secret: secret(SecretName), password: secret(PasswordName), root: secret(RootName)}
-	f.authority, _ = os.ReadFile(filepath.Join(dir, authority)) //nolint:gosec // the folder is the person's choice
+	f.authority, _ = files.Read(filepath.Join(dir, authority), textfile.MaxKey) // otherwise a new one is created
 	return f
 }
 

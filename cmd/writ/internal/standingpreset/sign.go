@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -143,6 +144,6 @@ func (r Result) Text(w io.Writer) {
 	}
 	if r.File != "" {
 		fmt.Fprintf(w, "The standing order isn't in force yet. It needs the SSH key of a person who may approve it:\n\n"+
-			"  writ cosign %s --key KEY\n  writ standing add %[1]s\n", r.File)
+			"  writ cosign %s --key KEY\n  writ standing add %[1]s\n", files.ShellWord(r.File))
 	}
 }

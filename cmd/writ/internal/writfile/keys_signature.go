@@ -125,8 +125,8 @@ func (f *SignatureFlags) WritePAE(c *console.Console, pae []byte, namespace, com
 
 // signElsewhere returns the commands for signing with OpenSSH.
 func signElsewhere(namespace, pae, command string) string {
-	return fmt.Sprintf("Next: ssh-keygen -Y sign -n %s -f KEY %s\n      writ %s --attach %s.sig --key-pub KEY.pub\n",
-		namespace, pae, command, pae)
+	return fmt.Sprintf("Next: ssh-keygen -Y sign -n %s -f KEY %s\n      writ %s --attach %s --key-pub KEY.pub\n",
+		namespace, files.ShellWord(pae), command, files.ShellWord(pae+".sig"))
 }
 
 func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {

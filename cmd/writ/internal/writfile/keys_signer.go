@@ -147,6 +147,11 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 		if format == signedop.Raw {
 			return signedop.NewRawSigner(*private)
 		}
+	case ed25519.PrivateKey: // OpenSSH's format yields a pointer
+		if format != signedop.Raw {
+			return nil, fmt.Errorf("key file %s: an Ed25519 key in PKCS #8, as OpenSSL writes it, signs in format raw: add --format raw", path)
+		}
+		return signedop.NewRawSigner(private)
 	case *rsa.PrivateKey, *ecdsa.PrivateKey:
 		if format == signedop.Raw {
 			return nil, fmt.Errorf("key file %s: an RSA or ECDSA key only signs in format ssh: leave --format out", path)
@@ -240,7 +245,7 @@ func checkPrivate(path string) error {
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
 		return fmt.Errorf("key file %s: mode %#o lets others read it: chmod 600 %s, and check who had access",
-			path, info.Mode().Perm(), path)
+			path, info.Mode().Perm(), files.ShellWord(path))
 	}
 	return nil
 }

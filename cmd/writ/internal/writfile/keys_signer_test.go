@@ -2,6 +2,7 @@ package writfile
 
 import (
 	"crypto/ed25519"
+	"crypto/x509"
 	"encoding/pem"
 	"io"
 	"strings"
@@ -32,5 +33,20 @@ func TestPassphraseFileInAnyEncoding(t *testing.T) {
 		if _, err := OpenKey(t.Context(), unattended, key, file, signedop.SSH); err != nil {
 			t.Errorf("%q: %v", bytes, err)
 		}
+	}
+}
+
+func TestOpenSSLKeySignsInFormatRaw(t *testing.T) {
+	der, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := writtest.File(t, "robot.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})))
+
+	if _, err := OpenKey(t.Context(), nil, key, "", signedop.Raw); err != nil {
+		t.Error(err)
+	}
+	if _, err := OpenKey(t.Context(), nil, key, "", signedop.SSH); err == nil || !strings.Contains(err.Error(), "--format raw") {
+		t.Errorf("got %v, want the flag that helps", err)
 	}
 }

@@ -58,6 +58,25 @@ func (f *Flags) Register(cmd *cobra.Command, class op.Class) {
 	}
 }
 
+// HideSignedFlags hides the flags of Register that no benign class takes. The command still accepts them.
+func HideSignedFlags(cmd *cobra.Command) {
+	shown := map[string]bool{"qemu": true, "lxc": true, "node": true}
+	for _, c := range op.Orderable() {
+		if !c.Benign() {
+			continue
+		}
+
+		shown["volume"] = shown["volume"] || !c.ActsOnGuest()
+		for _, p := range c.About().Params {
+			shown[paramFlag(op.ParamField{Name: p.Name})] = true
+		}
+	}
+
+	for _, name := range FlagNames() {
+		cmd.Flag(name).Hidden = !shown[name]
+	}
+}
+
 // paramFlag returns the flag of a parameter.
 func paramFlag(p op.ParamField) string { return strings.ReplaceAll(p.Name, "_", "-") }
 

@@ -43,11 +43,13 @@ func (f *SignFlags) Register(cmd *cobra.Command, document, name string) {
 	f.key.Register(cmd)
 }
 
-// Check validates the flags.
+// Check tidies the reason, and validates the flags.
 func (f *SignFlags) Check(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "valid-for", "expires-at"); err != nil {
 		return err
 	}
+
+	f.Reason = signedop.TidyReason(f.Reason)
 	switch {
 	case f.Reason == "":
 		return console.Usagef("--reason is required: people and auditors will read it")

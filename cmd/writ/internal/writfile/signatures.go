@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/gate"
 )
 
@@ -60,10 +61,11 @@ func (f *File) SignedText(w io.Writer, path, pae string) {
 	switch signedBy := f.SignedBy(); {
 	case len(signedBy) > 0:
 		fmt.Fprintf(w, "%s: signed with %s.\nNext: writ cosign %s (if the role needs more people), then %s %s\n",
-			path, signedBy[0], path, f.SubmitCommand(), path)
+			path, signedBy[0], files.ShellWord(path), f.SubmitCommand(), files.ShellWord(path))
 	case pae == "":
-		fmt.Fprintf(w, "%s: not signed yet.\nNext: writ cosign %s --key FILE, or --pae FILE for the bytes to sign elsewhere\n", path, path)
+		fmt.Fprintf(w, "%s: not signed yet.\nNext: writ cosign %s --key FILE, or --pae FILE for the bytes to sign elsewhere\n",
+			path, files.ShellWord(path))
 	default:
-		fmt.Fprintf(w, "%s: not signed yet.\n%s", path, signElsewhere(f.Namespace(), pae, "cosign "+path))
+		fmt.Fprintf(w, "%s: not signed yet.\n%s", path, signElsewhere(f.Namespace(), pae, "cosign "+files.ShellWord(path)))
 	}
 }

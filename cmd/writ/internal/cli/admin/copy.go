@@ -129,7 +129,7 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 			fmt.Fprintf(w, "%s a broken chain, here as there. writ audit verify says which.\n",
 				console.Count(int(done.Broken), "stream has", "streams have"))
 		}
-		fmt.Fprintf(w, "The old store is closed. Next: writ serve --config %s\n", f.to)
+		fmt.Fprintf(w, "The old store is closed. Next: writ serve --config %s\n", files.ShellQuote(f.to))
 	})
 }
 

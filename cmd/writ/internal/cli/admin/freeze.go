@@ -90,6 +90,6 @@ func freezeText(w io.Writer, f requests.StandingFreeze) {
 		fmt.Fprintln(w, "Standing orders are not frozen.")
 		return
 	}
-	fmt.Fprintf(w, "ALL STANDING ORDERS ARE FROZEN since %s, by %s: %s\n", console.Time(f.At), f.By, f.Reason)
+	fmt.Fprintf(w, "ALL STANDING ORDERS ARE FROZEN since %s, by %s: %s\n", console.Time(f.At), f.By, console.OneLine(f.Reason))
 	fmt.Fprintf(w, "To end freeze %d: writ sign --unfreeze %d, then writ unfreeze FILE\n", f.Freeze, f.Freeze)
 }

@@ -288,7 +288,7 @@ func standingText(w io.Writer, s requests.StandingOrder) {
 	w = console.SafeWriter{W: w}
 	fmt.Fprintf(w, "standing order %s: %s\n", op.Nonce(s.Nonce).Short(), s.State)
 	if s.Why != "" {
-		fmt.Fprintf(w, "  why       %s\n", s.Why)
+		fmt.Fprintf(w, "  why       %s\n", console.OneLine(s.Why))
 	}
 	if s.Overruled != "" {
 		fmt.Fprintf(w, "  but       it %s\n", s.Overruled)
@@ -352,7 +352,7 @@ func standingListText(w io.Writer, list requests.StandingList) {
 	_ = t.Flush()
 	for _, s := range list.StandingOrders {
 		if standing.State(s.State) == standing.StateActive && s.Why != "" {
-			fmt.Fprintf(w, "\nStanding order %.8s has ended in part: %s.\n", s.Nonce, s.Why)
+			fmt.Fprintf(w, "\nStanding order %.8s has ended in part: %s.\n", s.Nonce, console.OneLine(s.Why))
 		}
 		if s.Unreachable != "" {
 			fmt.Fprintf(w, "\nStanding order %.8s doesn't apply, because %s.\n", s.Nonce, s.Unreachable)

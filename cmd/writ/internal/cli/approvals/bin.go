@@ -44,6 +44,7 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 			if err := c.Get(cmd.Context(), "/v1/bin?"+query.Encode(), &list); err != nil {
 				return err
 			}
+			apiclient.ExplainEmpty(a.Err, query, len(list.Guests))
 			return a.Show(list, func(w io.Writer) {
 				if len(query) > 0 && len(list.Guests)+list.Unreadable == 0 {
 					fmt.Fprintln(w, "No matching guest.")
@@ -101,7 +102,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	_ = t.Flush()
 	for i := range list.Guests {
 		if g := &list.Guests[i]; g.Why != "" {
-			console.Paragraph(w, apiclient.TargetText(g.Target, g.Name)+": "+console.Plain(g.Why))
+			console.Paragraph(w, apiclient.TargetText(g.Target, g.Name)+": "+console.Reason(g.Why, g.OrderStatus().GuestKept()))
 		}
 	}
 	if len(list.Storages) == 0 {

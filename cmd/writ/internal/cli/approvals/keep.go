@@ -161,9 +161,9 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {
-			fmt.Fprintln(w, console.Plain(strings.TrimPrefix(wait.Why, reason+"; "))) // also lists what is missing
+			fmt.Fprintln(w, afterReason(wait.Why, reason)) // also lists what is missing
 		} else if wait == nil && r.Why != reason {
-			fmt.Fprintln(w, console.Plain(r.Why))
+			fmt.Fprintln(w, afterReason(r.Why, reason))
 		}
 	case bin.State(wait.State) != bin.StateLeaving:
 		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
@@ -177,9 +177,15 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
 			"writ goes on trying to remove them. Keep it again to try now.\n",
-			name, console.Plain(strings.TrimPrefix(wait.Why, reason+"; ")))
+			name, afterReason(wait.Why, reason))
 	}
 	warnOfProtection(w, r)
+}
+
+// afterReason returns what writ has added to the reason of a keep. If an earlier keep gave another reason, it returns the whole text.
+func afterReason(why, reason string) string {
+	rest, isOwn := strings.CutPrefix(why, reason+"; ")
+	return console.Reason(rest, !isOwn)
 }
 
 // warnOfProtection says how to remove the protection of a fence that a no has left on the guest.

@@ -120,7 +120,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
 	if r.Why != "" {
-		fmt.Fprintf(w, "  waits     %s\n", console.Plain(r.Why))
+		fmt.Fprintf(w, "  waits     %s\n", console.Reason(r.Why, hasPersonsReason(r)))
 	}
 }
 

@@ -262,7 +262,7 @@ func endText(w io.Writer, r *requests.OpRequest, word string) {
 	if r.EndedBy != "" {
 		by = " by " + r.EndedBy
 	}
-	fmt.Fprintf(w, "%s%s: %s\n", word, by, console.Plain(r.Why))
+	fmt.Fprintf(w, "%s%s: %s\n", word, by, console.Reason(r.Why, hasPersonsReason(r)))
 	if word != r.Word() {
 		fmt.Fprintf(w, "  outcome   %s\n", r.Word())
 	}

@@ -52,6 +52,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			apiclient.ExplainEmpty(a.Err, query, len(list.Requests))
 			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			return a.Show(list, func(w io.Writer) { requestsText(w, list, a.Now()) })
 		},

@@ -66,13 +66,18 @@ func stateText(r *requests.OpRequest) string {
 	return state + ": " + means[bin.State(state)]
 }
 
+// hasPersonsReason reports whether the Why of a request, and that of its guest, begin with a person's words.
+func hasPersonsReason(r *requests.OpRequest) bool {
+	return r.EndedBy != "" || r.OrderStatus().EndedBy != ""
+}
+
 // guestText prints the state of the guest of a request that has ended.
 func guestText(w io.Writer, r *requests.OpRequest) {
 	switch {
 	case r.Wait != nil:
 		fmt.Fprintf(w, "  state     %s\n", stateText(r))
 		if r.Wait.Why != "" && r.Wait.Why != r.Why {
-			fmt.Fprintf(w, "            %s\n", console.Plain(r.Wait.Why))
+			fmt.Fprintf(w, "            %s\n", console.Reason(r.Wait.Why, hasPersonsReason(r)))
 		}
 	case r.GuestInBin:
 		fmt.Fprintln(w, "  state     the guest is still in the recycle bin, under another request: see writ bin ls")

@@ -204,8 +204,9 @@ func (r *restoration) setAside(p placement) error {
 	if files.Missing(p.to) || files.Holds(p.to, config.Shipped) || files.Holds(p.to, config.ShippedPolicy) {
 		return nil
 	}
-	old, err := os.ReadFile(p.to)
-	if err != nil || bytes.Equal(old, p.Data) {
+	old, err := files.Read(p.to, int64(len(p.Data)))
+	isLonger := errors.Is(err, files.ErrTooLarge)
+	if !isLonger && (err != nil || bytes.Equal(old, p.Data)) {
 		return err
 	}
 	if p.to == r.conf.Policy.Path {

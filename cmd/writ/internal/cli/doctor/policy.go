@@ -34,7 +34,7 @@ func (dr *doctor) checkPolicy() []Finding {
 	if err != nil {
 		remedy := "correct it; a service that runs keeps the policy it has"
 		if !errors.As(err, new(*files.YAMLError)) {
-			remedy = "writ policy check " + path
+			remedy = "writ policy check " + files.ShellQuote(path)
 		}
 		d.add(Fail, "policy", remedy, "%v", err)
 		return d.Checks

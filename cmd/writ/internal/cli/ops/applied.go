@@ -57,6 +57,7 @@ With an id or a writ file, it answers whether that one was applied. Its exit cod
 			if err != nil {
 				return err
 			}
+			apiclient.ExplainEmpty(a.Err, query, len(list.Nonces))
 			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			return a.Show(list, func(w io.Writer) {
 				if len(list.Nonces) == 0 && list.CaughtUp && (query.Has("state") || query.Has("guest")) {

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -95,7 +96,11 @@ func (a *app) readSeals(path string) (seals []seal.Seal, damaged int, err error)
 		return nil, 0, files.Error("read", path, err)
 	}
 	defer file.Close()
-	seals, damaged, err = seal.Find(file)
+
+	warn := func() {
+		console.PrintWarnings(a.Err, []string{path + " has a megabyte of zeros, so it may be damaged or a disk image. Still reading it"})
+	}
+	seals, damaged, err = seal.Find(io.TeeReader(file, &zeroWatcher{warn: warn}))
 	if err != nil {
 		return nil, 0, files.Error("read", path, err)
 	}
@@ -108,4 +113,31 @@ func (a *app) readSeals(path string) (seals []seal.Seal, damaged int, err error)
 			"Unpack it if it is compressed, and save mail as mbox or text", path)
 	}
 	return seals, damaged, nil
+}
+
+// A zeroWatcher warns once, after a megabyte of zeros in a row. Reading must go on: a crash can leave such a hole in a log, and the
+// seals behind it are the newest.
+type zeroWatcher struct {
+	warn  func()
+	zeros int
+}
+
+// Write implements io.Writer.
+func (z *zeroWatcher) Write(data []byte) (int, error) {
+	const suspicious = 1 << 20
+	if z.zeros == suspicious {
+		return len(data), nil
+	}
+
+	for _, b := range data {
+		z.zeros++
+		if b != 0 {
+			z.zeros = 0
+		}
+		if z.zeros == suspicious {
+			z.warn()
+			break
+		}
+	}
+	return len(data), nil
 }

@@ -101,6 +101,7 @@ Other changes that were made at the host's own address aren't recorded.`,
 			if err != nil {
 				return err
 			}
+			apiclient.ExplainEmpty(a.Err, query, len(list.Items))
 			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			a.warnOfUntil(cmd.Flag("until").Value.String(), query, func(q url.Values) bool {
 				more, _ := read(cmd.Context(), c, q) // the list itself is right without the warning
@@ -207,7 +208,7 @@ func activityRow(item ops.ActivityItem) string {
 			what += ", approved by " + strings.Join(o.Signers, ", ")
 		}
 		if o.Outcome == "withdrawn" && o.Detail != "" {
-			what += ": " + console.Plain(o.Detail)
+			what += ": " + detailText(o)
 		}
 		outcome := o.Outcome
 		if o.Status != nil && !o.Status.HasBegun() {

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net/url"
@@ -77,6 +78,10 @@ it, but not filters by class, guest, node or signer.`,
 				return err
 			}
 			l.printNotes(a.Err)
+			if len(list.Ops) == 0 && l.node != "" {
+				a.noteUnknownNode(cmd.Context(), c, l.node)
+			}
+			apiclient.ExplainEmpty(a.Err, query, len(list.Ops))
 			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			a.warnOfUntil(l.until, query, func(q url.Values) bool {
 				more, _ := c.Ops(cmd.Context(), q) // the list itself is right without the warning
@@ -166,6 +171,14 @@ func (l *listFlags) printNotes(w io.Writer) {
 	}
 }
 
+// noteUnknownNode says so if no op at all names a node.
+func (a *app) noteUnknownNode(ctx context.Context, c *apiclient.Client, node string) {
+	all, err := c.Ops(ctx, url.Values{"node": {node}, "limit": {"1"}}) // the list is right without the note
+	if err == nil && all.CaughtUp && len(all.Ops) == 0 && all.Next == "" {
+		fmt.Fprintf(a.Err, "Note: no op in any state names the node %q. Check its spelling.\n", node)
+	}
+}
+
 func checkWords(flag string, given, known []string) error {
 	for _, word := range given {
 		if !slices.Contains(known, word) {
@@ -222,7 +235,12 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class,
 			cmp.Or(console.OneLine(o.Title), apiclient.TargetText(o.Target, o.Name)), state,
-			when, console.OneLine(console.Plain(o.Detail)))
+			when, detailText(&o))
 	}
 	_ = t.Flush()
+}
+
+// detailText returns an op's detail, which is a person's reason if that person has ended the op.
+func detailText(o *ops.OpItem) string {
+	return console.Reason(o.Detail, o.EndedBy != "" || (o.Status != nil && o.Status.EndedBy != ""))
 }

@@ -62,6 +62,7 @@ func newRecoveryLsCmd(a *app) *cobra.Command {
 			if err := c.Get(cmd.Context(), "/v1/recovery?"+query.Encode(), &r); err != nil {
 				return err
 			}
+			apiclient.ExplainEmpty(a.Err, query, len(r.Ops))
 			return a.Show(r, func(w io.Writer) {
 				if len(query) > 0 && len(r.Ops) == 0 {
 					printAlarms(console.SafeWriter{W: w}, r)

@@ -14,6 +14,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 func newOpsShowCmd(a *app) *cobra.Command {
@@ -29,7 +31,7 @@ writ submit or writ inspect has printed.`,
 			nonce, err := c.FindNonce(ctx, args[0])
 			if errors.Is(err, apiclient.ErrUnknownID) {
 				return fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s. "+
-					"If its writ was refused, see writ refusals", err, args[0])
+					"If its writ was refused, see writ refusals", err, files.ShellWord(args[0]))
 			}
 			if err != nil {
 				return err
@@ -90,7 +92,7 @@ func opText(w io.Writer, o ops.Op) {
 	}
 	for _, e := range o.Events {
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, console.ExactTime(e.At), console.OneLine(e.Type),
-			console.OneLine(console.Plain(describeEvent(e.Type, e.Data))))
+			console.Reason(describeEvent(e.Type, e.Data), e.Type == op.TypeVoided))
 	}
 	_ = t.Flush()
 }

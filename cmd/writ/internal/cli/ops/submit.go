@@ -83,6 +83,7 @@ Exit codes:
 	}
 	f.client.Register(cmd)
 	f.what.Register(cmd, "")
+	writfile.HideSignedFlags(cmd)
 	f.client.CompleteGuests(cmd)
 	fl := cmd.Flags()
 	fl.StringVar(&f.intent, "intent", "", "file with the intent as JSON (default: what the writ itself says)")

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -146,7 +145,7 @@ func addressByName(base string, n *api.NodeStatus) string {
 // writeNodes changes what the configuration says of nodes and certificates, if it is as writ has
 // written it.
 func (a *app) writeNodes(path string, before, after config.Proxmox) error {
-	data, err := os.ReadFile(path) //nolint:gosec // the configuration
+	data, err := files.Read(path, files.MaxYAMLBytes)
 	if err != nil {
 		return err
 	}

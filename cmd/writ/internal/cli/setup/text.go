@@ -141,7 +141,7 @@ func (m initResult) next() []string {
 		steps = append(steps, "say in "+m.Config+" how to reach the host: url, and ca_file or fingerprints")
 	}
 	if m.Person == "" {
-		steps = append(steps, "make keys (writ keygen), enrol people in the policy, and check it: writ policy check "+m.Policy)
+		steps = append(steps, "make keys (writ keygen), enrol people in the policy, and check it: writ policy check "+files.ShellQuote(m.Policy))
 	}
 	named := ""
 	if m.Config != config.FileName {

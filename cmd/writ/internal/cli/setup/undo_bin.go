@@ -68,7 +68,7 @@ func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *reque
 	case kept == nil:
 		return fmt.Errorf("keep %s: %s", name, failure.Error)
 	case kept.Wait != nil && kept.OrderStatus().Guest != bin.StateKept:
-		return fmt.Errorf("%s still has the marks of the recycle bin: %s", name, kept.Wait.Why)
+		return fmt.Errorf("%s still has the marks of the recycle bin: %s", name, console.OneLine(kept.Wait.Why))
 	}
 	a.Say("Kept %s.", name)
 	return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -94,7 +93,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 			Signatures: len(file.Signatures()),
 			PAE:        f.PAE,
 		}
-		return f.WritePAE(a.Console, pae, file.Namespace(), "cosign "+path, res)
+		return f.WritePAE(a.Console, pae, file.Namespace(), "cosign "+files.ShellWord(path), res)
 	}
 	signed, err := f.AddTo(ctx, a.Console, file.Raw)
 	if errors.Is(err, signedop.ErrAlreadySigned) {
@@ -152,7 +151,7 @@ func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags)
 		if err != nil {
 			return err
 		}
-		return f.WritePAE(a.Console, pae, signedop.BatchSSHNamespace, "cosign "+strings.Join(paths, " "), res)
+		return f.WritePAE(a.Console, pae, signedop.BatchSSHNamespace, "cosign "+files.ShellWords(paths), res)
 	}
 	signed, err := f.AddToAll(ctx, a.Console, writs)
 	if err != nil {
