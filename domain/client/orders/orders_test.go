@@ -50,6 +50,7 @@ type world struct {
 	applied  map[op.Nonce]bool
 
 	withdrawn []op.Nonce
+	saidNo    bool // a withdrawal was its caller's own decision
 }
 
 func newWorld(t *testing.T) *world {
@@ -171,7 +172,7 @@ func (w *world) Get(_ context.Context, _ request.Caller, n op.Nonce) (request.Re
 	return request.Request{Nonce: n, State: request.StateOpen}, nil
 }
 
-func (w *world) Withdraw(_ context.Context, _ request.Caller, n op.Nonce, _ string) (request.Request, error) {
+func (w *world) Withdraw(ctx context.Context, by request.Caller, n op.Nonce, _ string) (request.Request, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.follows {
@@ -181,6 +182,7 @@ func (w *world) Withdraw(_ context.Context, _ request.Caller, n op.Nonce, _ stri
 		return request.Request{}, request.ErrNotFound
 	}
 	w.withdrawn = append(w.withdrawn, n)
+	w.saidNo = w.saidNo || engine.IsCallersNo(ctx, by.Name)
 	return request.Request{}, nil
 }
 
@@ -426,6 +428,9 @@ func TestNoOrderOutlivesItsGuest(t *testing.T) {
 				err := w.desk.BeforeMaking(t.Context(), "terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}})
 				if (err != nil) != c.refused || len(w.withdrawn) != c.withdrawn {
 					t.Errorf("got %v, and %d requests withdrawn", err, len(w.withdrawn))
+				}
+				if w.saidNo {
+					t.Error("the withdrawal counts as the client's no")
 				}
 			})
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
@@ -61,7 +62,7 @@ type Task struct {
 	declined bool
 	// undoneBy is the caller who said no, if that was the requester.
 	undoneBy string
-	// untried: it has reached neither people nor a standing order.
+	// untried is true until approvers are asked, or a standing order runs the op.
 	untried bool
 	// asked: it has a request.
 	asked bool
@@ -168,6 +169,9 @@ func (d *Desk) StopTask(ctx context.Context, name string, t Task) error {
 	}
 	by := request.Caller{Name: name, Voids: true}
 	_, err := d.cfg.Requests.Withdraw(ctx, by, t.Order.Nonce, personOf(name)+" stopped the task in Proxmox VE")
+	if no, ok := errors.AsType[*RefusedError](err); ok && no.Reason == refusal.InFlight && name == t.Order.Client {
+		return refused("%v. If you repeat the call, that is a new order", no)
+	}
 	if errors.As(err, new(*UnavailableError)) {
 		return unavailable("the task may still run, so stop it again, or use writ decline: %v", err)
 	}
