@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// UrgentHeader, with the value "true", marks a read that prepares a no, such as the lookup of the guest to keep. The route can't
+// UrgentHeader is "true" on a read that prepares a no, such as the lookup of the guest to keep. The route can't
 // tell: a runaway script may be reading the same list with the same token.
 const UrgentHeader = "Writ-Urgent"
 
