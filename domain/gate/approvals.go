@@ -79,12 +79,14 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	if p == nil {
 		p = &Policy{}
 	}
+
 	sigs := p.judge(now, outcomes)
 	r := p.roles[t.role]
 	if r == nil || t.mayNot(r).Exists() {
 		_, _, why := p.approve(t, sigs)
 		return Approvals{Signatures: states(sigs, slices.Repeat([]worth{{Fault(RoleNotPermitted), why}}, len(sigs))), Missing: why}
 	}
+
 	n := r.count(t.requestedBy, sigs)
 	a := Approvals{Signatures: states(sigs, n.each), Needed: r.quorum}
 	people, offWeb := max(0, r.quorum-len(n.signers)), max(0, r.offWeb-len(n.offWeb))
@@ -92,6 +94,7 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	if a.Enough {
 		return a
 	}
+
 	left, leftOffWeb := 0, 0
 	for _, h := range r.holders {
 		signed := slices.ContainsFunc(n.signers, func(s op.Signer) bool { return s.Person == h })
@@ -107,6 +110,7 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 			a.MaySign = append(a.MaySign, h)
 		}
 	}
+
 	slices.Sort(a.MaySign)
 	a.Missing = missing(people, offWeb)
 	if left < people || leftOffWeb < offWeb {

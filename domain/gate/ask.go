@@ -39,6 +39,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		return RoleTerms{}, p.refuse(RoleNotPermitted, fmt.Sprintf("role: the policy has no role %s: name one of %s, or none",
 			quote(named), quoteAll(slices.Sorted(maps.Keys(p.roles)))))
 	}
+
 	var may []*role
 	var missed []string
 	var longest time.Duration
@@ -54,6 +55,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 			missed = append(missed, why)
 			continue
 		}
+
 		if in.Class == op.GuestDestroy {
 			usual := r.forRequests(in.Target, facts)
 			least, _ := usual.undo(in.Class, in.Target, facts, !atOnce)
@@ -68,6 +70,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		}
 		may = append(may, r)
 	}
+
 	switch {
 	case len(may) > 0:
 	case len(missed) > 0:
@@ -78,21 +81,25 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	default:
 		return RoleTerms{}, p.refuse(RoleNotPermitted, fmt.Sprintf("role: no role of the policy allows %s", in.Class))
 	}
+
 	if why := site.signedTouchesSelf(in, facts); why.Exists() {
 		return RoleTerms{}, p.refuse(Self, why.String())
 	}
+
 	lacksSigners := func(r *role) int {
 		if r.others(r.holders, requestedBy) < r.quorum || r.others(r.signOffWeb, requestedBy) < r.offWeb {
 			return 1
 		}
 		return 0
 	}
+
 	noBin := func(r *role) int {
 		if undo[r] == 0 {
 			return 1
 		}
 		return 0
 	}
+
 	weakens := func(r *role) int {
 		switch {
 		case undo[r] == 0 || !r.isForStandingOrders(in.Target, facts):
@@ -103,6 +110,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		}
 		return 0
 	}
+
 	r := slices.MinFunc(may, func(a, b *role) int {
 		return cmp.Or(cmp.Compare(noBin(a), noBin(b)), cmp.Compare(weakens(a), weakens(b)),
 			cmp.Compare(lacksSigners(a), lacksSigners(b)), cmp.Compare(a.quorum, b.quorum), cmp.Compare(a.name, b.name))

@@ -140,6 +140,7 @@ func Compile(doc PolicyDocument, serial uint64) (*Policy, error) {
 			Why: fmt.Sprintf("%d bytes as recorded, at most %d are allowed: shorten it", len(recorded), MaxPolicyBytes),
 		}}}
 	}
+
 	c := compiler{
 		policy: &Policy{
 			serial: serial, recorded: recorded, skew: DefaultClockSkew,
@@ -147,18 +148,21 @@ func Compile(doc PolicyDocument, serial uint64) (*Policy, error) {
 		},
 		material: make(map[string]string),
 	}
+
 	if doc.Version != PolicyVersion {
 		c.problem("version", "%d is unknown, this program reads version %d", doc.Version, PolicyVersion)
 	}
 	if doc.ClockSkew != "" {
 		c.policy.skew = c.duration("clock_skew", doc.ClockSkew, 0, MaxClockSkew)
 	}
+
 	c.people(doc.People)
 	c.roles(doc)
 	for i, rule := range doc.Benign {
 		c.policy.benign = append(c.policy.benign, c.benignRule(fmt.Sprintf("benign[%d]", i), rule))
 	}
 	c.powerRules(doc.WithoutApproval)
+
 	if len(c.problems) > 0 {
 		return nil, &PolicyError{Problems: c.problems}
 	}
@@ -222,6 +226,7 @@ func (c *compiler) key(path, person string, k Key) {
 	if hasBothLimits && !e.notBefore.Before(e.notAfter) {
 		c.problem(path+".not_after", "%s is not after not_before, %s: the key would never count", k.NotAfter, k.NotBefore)
 	}
+
 	format, err := signedop.ParseFormat(k.Format)
 	if err != nil {
 		c.problem(path+".format",
@@ -233,6 +238,7 @@ func (c *compiler) key(path, person string, k Key) {
 		c.problem(path+".key", "%s", op.WithoutField(err))
 		return
 	}
+
 	if k.Origins != nil {
 		if !c.notEmpty(path+".origins", k.Origins) {
 			return
@@ -242,10 +248,12 @@ func (c *compiler) key(path, person string, k Key) {
 			return
 		}
 	}
+
 	if other, ok := c.material[e.key.Material()]; ok {
 		c.problem(path+".key", "%s is the key of %s: a key belongs to one person and is listed once", e.key.Fingerprint, other)
 		return
 	}
+
 	c.material[e.key.Material()] = path
 	c.policy.keys[e.key.Fingerprint] = e
 	c.policy.trusted = append(c.policy.trusted, e.key)
@@ -259,12 +267,14 @@ func (c *compiler) roles(doc PolicyDocument) {
 			requesterCounts: said.RequesterCounts, fido: said.FIDO, offWeb: said.OffWeb, resolves: said.Resolve,
 			unfreezes: said.Unfreeze,
 		}
+
 		c.holders(path, r, doc.People)
 		r.maxLifetime = c.duration(path+".max_lifetime", said.MaxLifetime, MinLifetime, MaxLifetime)
 		r.maxStanding = r.maxLifetime
 		if said.MaxStandingLifetime != "" {
 			r.maxStanding = c.duration(path+".max_standing_lifetime", said.MaxStandingLifetime, MinLifetime, MaxStandingLifetime)
 		}
+
 		switch {
 		case len(said.Allow) > 0:
 		case !said.Resolve && !said.Unfreeze:
@@ -275,13 +285,16 @@ func (c *compiler) roles(doc PolicyDocument) {
 		for i, rule := range said.Allow {
 			r.rules = append(r.rules, c.rule(fmt.Sprintf("%s.allow[%d]", path, i), rule))
 		}
+
 		standing := slices.ContainsFunc(r.rules, func(s scope) bool { return s.standing || s.standingUndo })
 		if said.MaxStandingLifetime != "" && !standing {
 			c.problem(path+".max_standing_lifetime",
 				"no rule of the role has standing: true or standing_undo: true, so it has no standing orders: leave it out")
 		}
+
 		c.policy.roles[name] = r
 	}
+
 	c.warnOfFreeze(doc.HasUndo())
 }
 
@@ -306,6 +319,7 @@ func (c *compiler) holders(path string, r *role, people map[string]Person) {
 	if !c.fits(path+".holders", len(r.holders)) {
 		return
 	}
+
 	able, demand := 0, ""
 	if r.fido != (FIDO{}) {
 		demand = ", that can prove what fido demands"
@@ -318,6 +332,7 @@ func (c *compiler) holders(path string, r *role, people map[string]Person) {
 		if slices.Contains(r.holders[:i], h) {
 			c.problem(at, "%s is listed twice", quote(h))
 		}
+
 		if c.policy.hasKey(h, func(e enrolled) bool { return r.takes(e.key, false) }) {
 			able++
 		}
@@ -325,6 +340,7 @@ func (c *compiler) holders(path string, r *role, people map[string]Person) {
 			r.signOffWeb = append(r.signOffWeb, h)
 		}
 	}
+
 	switch n := len(r.holders); {
 	case r.quorum < 1:
 		c.problem(path+".quorum", "%d: at least one person must sign", r.quorum)

@@ -174,6 +174,7 @@ func parseVMIDs(s string) (vmidRange, error) {
 	if !isRange {
 		last = first
 	}
+
 	var r vmidRange
 	for _, end := range []struct {
 		text string
@@ -189,6 +190,7 @@ func parseVMIDs(s string) (vmidRange, error) {
 		}
 		*end.to = n
 	}
+
 	if isRange && r.first >= r.last {
 		return vmidRange{}, fmt.Errorf("the end of %s is not above its start", quote(s))
 	}

@@ -92,6 +92,7 @@ func editsOf(before, after PolicyDocument) []edit {
 			}
 		}
 	}
+
 	for _, name := range people {
 		was, had := before.People[name]
 		is, has := after.People[name]
@@ -100,6 +101,7 @@ func editsOf(before, after PolicyDocument) []edit {
 			d.key(name, k, is)
 		}
 	}
+
 	for _, name := range namesOf(before.Roles, after.Roles) {
 		was, had := before.Roles[name]
 		switch is, has := after.Roles[name]; {
@@ -112,6 +114,7 @@ func editsOf(before, after PolicyDocument) []edit {
 			d.role(name, was, is)
 		}
 	}
+
 	unsigned := func(i int) applier {
 		if n := i - len(after.Benign); n >= 0 {
 			return func(doc *PolicyDocument) { doc.WithoutApproval = after.WithoutApproval[n : n+1] }
@@ -120,6 +123,7 @@ func editsOf(before, after PolicyDocument) []edit {
 	}
 	d.list(unsigned, before.Unsigned(), after.Unsigned(), "Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
 	d.value(func(doc *PolicyDocument) { doc.ClockSkew = after.ClockSkew }, "The tolerance for clocks", before.ClockSkew, after.ClockSkew)
+
 	if len(d) == 0 {
 		d.say(nil, "Only the order of entries changed.")
 	}
@@ -192,6 +196,7 @@ func (d *diff) role(name string, was, is Role) {
 		change(&changed)
 		return func(doc *PolicyDocument) { doc.Roles[name] = changed }
 	}
+
 	d.list(func(i int) applier {
 		return set(func(r *Role) { r.Holders = append(slices.Clip(r.Holders), is.Holders[i]) })
 	},
@@ -199,6 +204,7 @@ func (d *diff) role(name string, was, is Role) {
 	if was.Quorum != is.Quorum {
 		d.say(set(func(r *Role) { r.Quorum = is.Quorum }), "%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
 	}
+
 	d.flag(set(func(r *Role) { r.RequesterCounts = is.RequesterCounts }), was.RequesterCounts, is.RequesterCounts,
 		role+" now counts the requester's own approval.", role+" no longer counts the requester's own approval.")
 	d.flag(set(func(r *Role) { r.FIDO.Touch = is.FIDO.Touch }), was.FIDO.Touch, is.FIDO.Touch,
@@ -209,6 +215,7 @@ func (d *diff) role(name string, was, is Role) {
 		d.say(set(func(r *Role) { r.OffWeb = is.OffWeb }),
 			"%s now needs %s outside the web page instead of %d.", role, approvals(is.OffWeb), was.OffWeb)
 	}
+
 	allow := func(i int) applier {
 		if i < len(is.Allow) { // Powers begins with the rules, in their order
 			return set(func(r *Role) { r.Allow = append(slices.Clip(r.Allow), is.Allow[i]) })
@@ -216,6 +223,7 @@ func (d *diff) role(name string, was, is Role) {
 		return set(func(r *Role) { r.Resolve, r.Unfreeze = is.Resolve, is.Unfreeze })
 	}
 	d.list(allow, was.Powers(), is.Powers(), "The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
+
 	d.value(set(func(r *Role) { r.MaxLifetime = is.MaxLifetime }),
 		"The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)
 	d.value(set(func(r *Role) { r.MaxStandingLifetime = is.MaxStandingLifetime }),
@@ -295,6 +303,7 @@ func (r Role) Powers() []string {
 		}
 		all = append(all, text)
 	}
+
 	if r.Resolve {
 		all = append(all, "settling unknown outcomes")
 	}

@@ -15,6 +15,7 @@ import (
 func Foresee(day time.Time, p *Policy, u *signedop.Unverified, record StandingRecord, facts op.Facts) Decision {
 	doc := u.UnverifiedDocument()
 	site := SiteOf(doc.Audience)
+
 	if doc.StandingOrder != "" {
 		record.Frozen = ""
 		_, d := p.authenticateStanding(day, site, doc.Intent(), u, &record)
@@ -26,6 +27,7 @@ func Foresee(day time.Time, p *Policy, u *signedop.Unverified, record StandingRe
 		}
 		return d
 	}
+
 	r := p.roles[doc.Role]
 	if r == nil || !r.allows(doc.Class) {
 		_, reason, why := p.approve(termsOf(&doc), nil)
@@ -34,6 +36,7 @@ func Foresee(day time.Time, p *Policy, u *signedop.Unverified, record StandingRe
 	if reason, why := p.checkTime(day, termsOf(&doc)); reason != "" {
 		return p.refuse(reason, why)
 	}
+
 	if !facts.Found {
 		return Decision{}
 	}

@@ -125,6 +125,7 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 	if s.Intent.Class.Benign() {
 		return p.authenticateBenign(s)
 	}
+
 	if len(s.Envelope) == 0 {
 		return nil, p.refuse(Unsigned, fmt.Sprintf("envelope: missing, %s runs only with a signed writ", s.Intent.Class))
 	}
@@ -133,6 +134,7 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 			fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway",
 				quote(s.Intent.Params.Caller), s.Intent.Class))
 	}
+
 	u := s.Parsed
 	if u == nil || !u.IsOf(s.Envelope) {
 		var err error
@@ -140,6 +142,7 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 			return nil, p.refuse(Malformed, err.Error())
 		}
 	}
+
 	if u.StandingOrder() != "" || s.Standing != nil {
 		doc, d := p.authenticateStanding(now, site, s.Intent, u, s.Standing)
 		if d.Reason != Standing {
@@ -148,6 +151,7 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 		return &Authenticated{intent: s.Intent, caller: s.Caller, writ: u, document: doc, standing: s.Standing, setAside: s.SetAside},
 			Decision{}
 	}
+
 	doc, d := p.authenticate(now, site, s.Intent, u)
 	if d.Reason != Signed {
 		return nil, d
@@ -171,10 +175,12 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	case a.standing != nil:
 		return p.permitStanding(now, site, a, facts)
 	}
+
 	doc, d := p.authenticate(now, site, a.intent, a.writ)
 	if d.Reason != Signed {
 		return d
 	}
+
 	granted, why := p.roles[doc.Role].grantsSigned(doc.Intent(), facts)
 	if granted == "" {
 		return p.refuse(OutOfScope, why)
@@ -185,6 +191,7 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	if r, why := p.checkUndo(now, doc, facts, a.setAside); r != "" {
 		return p.refuse(r, why)
 	}
+
 	// Verified must contain only the keys that counted. The results are cached, so this
 	// verifies no signature again.
 	if d.Verified, _ = a.writ.Verify(p.keysOf(d.Signers)); d.Verified == nil {
@@ -228,6 +235,7 @@ func mismatch(asked, signed op.Intent) op.Obstacle {
 	differ := func(field string, asked, signed any) string {
 		return fmt.Sprintf("intent.%s: %v was submitted, %v was signed: submit what the writ says, or sign another", field, asked, signed)
 	}
+
 	switch a, s := asked.Target.Guest, signed.Target.Guest; {
 	case asked.Class != signed.Class:
 		return op.Because(differ("class", asked.Class, signed.Class))
@@ -247,6 +255,7 @@ func mismatch(asked, signed op.Intent) op.Obstacle {
 	case !asked.Target.Equal(signed.Target):
 		return op.Because(differ("target", asked.Target, signed.Target))
 	}
+
 	if name := asked.Params.Differs(signed.Params); name != "" {
 		return op.Because(differ("params."+name, given(asked.Params, name), given(signed.Params, name)))
 	}

@@ -22,12 +22,14 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 	for _, t := range said.On.Topics {
 		names = append(names, string(t))
 	}
+
 	c.labels(path+".on.topics", names, func(name string) error {
 		if !slices.Contains(class.Topics(), class.Topic(name)) {
 			return fmt.Errorf("%s is not one of %v", quote(name), class.Topics())
 		}
 		return nil
 	})
+
 	calls, on := slices.ContainsFunc(said.Classes, isGrantedByTopic), said.On
 	switch {
 	case calls && on.Topics == nil:
@@ -41,6 +43,7 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 	case calls && said.Standing:
 		c.problem(path+".standing", "standing orders never cover %s: leave it out", op.HostCall)
 	}
+
 	return slices.Clone(on.Topics)
 }
 
@@ -49,17 +52,20 @@ func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) 
 	if !in.About().GrantedByTopic {
 		return r.grants(in.Class, in.Target, facts, signedByPeople)
 	}
+
 	call, err := in.Params.ParseCall()
 	if err != nil {
 		return "", err.Error()
 	}
+
 	missed := []string{fmt.Sprintf("add %s to on.topics of its rule", call.Topic)}
 	for i, s := range r.rules {
 		if !slices.Contains(s.topics, call.Topic) {
 			continue
 		}
+
 		not := s.except(facts)
-		if len(s.nodes) > 0 && call.Named["node"] == "" { // its target is just the node that answers
+		if len(s.nodes) > 0 && call.Named["node"] == "" { // the call's target is only the node that answers it
 			not = op.Because("only.nodes: the call is about the whole cluster")
 		}
 		if !not.Exists() {
@@ -67,6 +73,7 @@ func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) 
 		}
 		missed = append(missed, fmt.Sprintf("allow[%d]: %s", i, not))
 	}
+
 	if len(missed) > 1 {
 		missed = missed[1:]
 	}
@@ -78,10 +85,12 @@ func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) op.Obstacle {
 	if !in.About().CarriesCall {
 		return s.touchesSelf(in.Class, in.Target, facts)
 	}
+
 	call, err := in.Params.ParseCall()
 	if err != nil {
 		return op.Because(err.Error())
 	}
+
 	if in.Target.Guest != nil {
 		facts.Storages = nil // as for other ops on a guest, which touch only its disks
 	} else if storage := call.Storage(); storage != "" {
@@ -90,6 +99,7 @@ func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) op.Obstacle {
 	if why := s.touchesSelf(in.Class, in.Target, facts); why.Exists() {
 		return why
 	}
+
 	for _, g := range s.Self {
 		switch {
 		case call.Topic == class.ReplicationRemoval && slices.Contains(call.OtherGuests(), g.VMID):

@@ -44,11 +44,13 @@ func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
 	if on.Instance != "" {
 		why = h.LoadObstacle(file, on.Instance, on.Now)
 	}
+
 	// The lost policy is the newest, unless people have changed the policy in the copy since.
 	lostIsNewest := on.Lost != nil && every(h, func(l Loaded) bool { return l.At.Before(on.Lost.At) })
 	if !why.Exists() && !on.Agreed && !lostIsNewest {
 		why = h.withdrawnIn(file, on.Now)
 	}
+
 	if lost := on.Lost; lost != nil && !why.Exists() {
 		earlier := slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.At.After(lost.At) })
 		why = append(earlier, *lost).withdrawnIn(file, on.Now)
@@ -56,9 +58,11 @@ func (h History) CheckLoad(file PolicyDocument, on Occasion) error {
 			why = op.Because("allows more than the lost policy")
 		}
 	}
+
 	if !why.Exists() && !on.Agreed {
 		why = h.retiredIn(file, on)
 	}
+
 	if why.Exists() {
 		return &OutdatedError{why.String()}
 	}
@@ -93,13 +97,14 @@ func bringsBackKey(k Key, person string) op.Obstacle {
 	return op.Because("would bring back a retired " + k.noun() + " of " + person)
 }
 
-// withdrawnIn names a gain of a file that an earlier policy had too. Other gains are new edits.
+// withdrawnIn names a permission that the file would bring back from an earlier policy. Any other added permission is a new edit.
 func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 	// A new installation begins with the template, which withdraws nothing.
 	h = slices.DeleteFunc(slices.Clone(h), func(l Loaded) bool { return l.Policy.IsTemplate() })
 	if len(h) == 0 {
 		return op.Obstacle{}
 	}
+
 	newest := h[len(h)-1].Policy
 	if !file.gainsOver(newest, now) {
 		return op.Obstacle{}
@@ -107,6 +112,7 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 	if why := h.undoneBy(file, now, func(Loaded) bool { return true }); why.Exists() {
 		return why
 	}
+
 	gains := slices.DeleteFunc(editsOf(newest, file), func(e edit) bool { return !e.appliedTo(newest).gainsOver(newest, now) })
 	for _, l := range slices.Backward(h) {
 		for _, back := range editsOf(newest, l.Policy) {
@@ -115,6 +121,7 @@ func (h History) withdrawnIn(file PolicyDocument, now time.Time) op.Obstacle {
 			}
 		}
 	}
+
 	// Edits of an old file's people or lifetimes must not hide its rules.
 	for _, view := range []func(PolicyDocument) Powers{
 		func(d PolicyDocument) Powers { return d.powers(now) },

@@ -115,6 +115,7 @@ func (d PolicyDocument) powers(now time.Time) (all Powers) {
 	for _, name := range slices.Sorted(maps.Keys(d.Roles)) {
 		all = append(all, powersOfRole(name, d.signersOf(d.Roles[name], now), rules)...)
 	}
+
 	addUnsigned := func(by route, actor string, rule Rule) {
 		for _, c := range rule.Classes {
 			all = append(all, power{route: by, actor: actor, class: c, on: []targets{{scope: scopeOfRule(rule)}}})
@@ -128,6 +129,7 @@ func (d PolicyDocument) powers(now time.Time) (all Powers) {
 			addUnsigned(byCaller, caller, Rule{Classes: r.Classes, On: r.On, Only: r.Only})
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(d.People)) {
 		if !d.People[name].hasLeft(now) {
 			all = append(all, power{route: bySigningIn, actor: name, signers: d.signersOf(Role{Holders: []string{name}}, now)})

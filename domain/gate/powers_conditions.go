@@ -14,6 +14,7 @@ func (p power) targetsInWords() (object string, conditions []string) {
 	if len(p.on) == 0 {
 		return "", nil
 	}
+
 	p = p.simplified()
 	first, they := p.on[0], "they are "
 	ifs := first.onlyInWords()
@@ -27,12 +28,14 @@ func (p power) targetsInWords() (object string, conditions []string) {
 	default:
 		object = first.noun()
 	}
+
 	for _, t := range p.on[1:] {
 		ifs = append(ifs, t.inWords(p.class, p.guest)...)
 	}
 	if len(ifs) > 0 {
 		conditions = append(conditions, "if "+they+strings.Join(ifs, ", and "))
 	}
+
 	var exceptions []string
 	for _, t := range p.except {
 		var all []string
@@ -47,6 +50,7 @@ func (p power) targetsInWords() (object string, conditions []string) {
 		}
 		exceptions = append(exceptions, strings.Join(all, " and "))
 	}
+
 	if p.order != nil && p.class == op.GuestDestroy {
 		if lifted := vmidsOf(p.order.Kept, p.guest); lifted != "" {
 			conditions = append(conditions, "even if people kept guest "+lifted+" before "+stamp(p.order.SignedAt))
@@ -54,6 +58,7 @@ func (p power) targetsInWords() (object string, conditions []string) {
 			exceptions = append(exceptions, "people have kept it")
 		}
 	}
+
 	if len(exceptions) > 0 {
 		conditions = append(conditions, "unless "+strings.Join(exceptions, ", or "))
 	}

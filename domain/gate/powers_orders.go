@@ -64,6 +64,7 @@ func (s Situation) powersOfOrder(i int, c op.Class) (all Powers) {
 	if until.IsZero() {
 		return nil
 	}
+
 	lifted := region.And(region.Any(o.Terms.Kept, regionOfGuest), region.Flag("kept before "+string(o.Terms.Nonce)))
 	own := o.targets(region.And(valid, region.Or(region.Not(region.Flag("kept")), lifted)))
 	p := power{route: byStandingOrder, actor: o.Terms.Client, role: o.Terms.Role, class: c, order: &o.Terms, from: s.ifLater(from), until: until}
@@ -71,12 +72,14 @@ func (s Situation) powersOfOrder(i int, c op.Class) (all Powers) {
 	if c == op.GuestDestroy {
 		p.undo, p.except = o.Terms.UndoTime(), s.overruling(i)
 	}
+
 	var stricter []stricterRule
 	for _, rule := range rules {
 		if p.undo > 0 {
 			stricter = append(stricter, stricterRule{targets{scope: rule}, binTerms{backup: rule.backup}})
 		}
 	}
+
 	for _, rule := range rules {
 		p.on = []targets{own, {scope: rule}}
 		all = append(all, p.splitByTerms(stricter)...)
@@ -84,7 +87,8 @@ func (s Situation) powersOfOrder(i int, c op.Class) (all Powers) {
 	return all
 }
 
-// validity returns the times from now on at which an order takes new ops of a class, and their bounds. Those are zero if it never does.
+// validity returns the times from now on at which a standing order accepts new ops of a class, and their bounds.
+// The bounds are zero if there is no such time.
 func (s Situation) validity(i int, c op.Class) (valid region.Set, from, until time.Time) {
 	o, p := &s.Orders[i], s.Policy
 	begin, end := o.Terms.NotBefore.Add(-p.skew), o.Terms.ExpiresAt
@@ -94,16 +98,19 @@ func (s Situation) validity(i int, c op.Class) (valid region.Set, from, until ti
 			end = begins
 		}
 	}
+
 	var outcomes []signedop.Outcome
 	if o.Signed != nil {
 		_, outcomes = o.Signed.Verify(p.trusted)
 	}
+
 	times := []time.Time{s.Now, begin, end}
 	for _, signature := range outcomes {
 		k := p.keys[signature.KeyID]
 		times = append(times, k.notBefore, k.notAfter, k.revokedAt)
 	}
 	slices.SortFunc(times, time.Time.Compare)
+
 	terms := termsOfStandingOrder(o.Terms, c)
 	refused, _ := p.checkPlaceAndTime(o.Terms.NotBefore, s.Site, terms)
 	valid = region.Or()
@@ -163,16 +170,19 @@ func (s Situation) Overrulings() map[op.Nonce]Overruling {
 	for _, p := range s.powersOfOrders().where(func(p power) bool { return p.class == op.GuestDestroy }) {
 		byNonce[p.order.Nonce] = append(byNonce[p.order.Nonce], p)
 	}
+
 	all := make(map[op.Nonce]Overruling)
 	for nonce, powers := range byNonce {
 		o := Overruling{Wholly: len(powers.usable()) == 0}
 		left := region.Any(powers, func(p power) region.Set { return power{class: p.class, on: p.on}.region() })
+
 		var others []string
 		for _, t := range slices.Backward(powers[0].except) { // the newest order decides
 			taken := t.region(op.GuestDestroy)
 			if t.order == nil || !t.from.IsZero() || region.And(left, taken).IsEmpty() {
 				continue
 			}
+
 			left = region.And(left, region.Not(taken))
 			other := fmt.Sprintf("standing order %.8s overrules it for %s", t.order.Terms.Nonce, t.guestsInWords())
 			if t.order.hasEnded(s.Now) {
@@ -180,6 +190,7 @@ func (s Situation) Overrulings() map[op.Nonce]Overruling {
 			}
 			others = append(others, other)
 		}
+
 		o.Text = "covers fewer removals than it names: "
 		if o.Wholly {
 			o.Text = "covers no removal: "

@@ -43,6 +43,7 @@ func (t targets) region(c op.Class) region.Set {
 	oneOf := func(dimension string, values []string) region.Set {
 		return region.Any(values, func(v string) region.Set { return region.Is(dimension, v) })
 	}
+
 	on := region.Flag("its storages are known")
 	if !slices.Contains(t.stores, AllStorages) {
 		on = region.And(on, region.Within("storages", t.stores))
@@ -52,6 +53,7 @@ func (t targets) region(c op.Class) region.Set {
 	} else if c.ActsOnGuest() {
 		on = region.Or(region.Any(t.vmids, vmidRange.region), oneOf("pool", t.pools), on)
 	}
+
 	all := []region.Set{t.when, on, region.Each(t.tags, func(tag string) region.Set { return region.Flag("tag " + tag) })}
 	if len(t.names) > 0 {
 		all = append(all, region.Any(t.names, namePattern.region))
@@ -59,6 +61,7 @@ func (t targets) region(c op.Class) region.Set {
 	if len(t.nodes) > 0 {
 		all = append(all, oneOf("node", t.nodes))
 	}
+
 	if t.isOwn() {
 		all = append(all, region.Or(region.Flag("own guest"), region.Any(t.order.Terms.Guests, regionOfGuest)))
 	}
@@ -112,6 +115,7 @@ func (all Powers) OnGuest(site Site, vmid int, facts op.Facts) (some Powers) {
 	hasItsDisks := func(t targets) bool {
 		return !facts.Found || facts.StoragesUnclear != "" || slices.ContainsFunc(facts.Storages, t.hasStorage)
 	}
+
 	for _, p := range all {
 		switch {
 		case p.class == "":

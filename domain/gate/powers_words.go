@@ -70,9 +70,11 @@ func (all Powers) Statements(now time.Time) []Statement {
 			all = slices.Delete(all, i, i+1)
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b power) int {
 		return cmp.Or(a.loss()-b.loss(), cmp.Compare(a.delay(now), b.delay(now)), a.signers.Quorum-b.signers.Quorum)
 	})
+
 	statements, index, verbs := []Statement{}, make(map[string]int), make(map[string][]string)
 	for _, p := range all {
 		subject, rest := p.subject(), p.afterVerb()
@@ -80,6 +82,7 @@ func (all Powers) Statements(now time.Time) []Statement {
 		if _, known := index[key]; !known {
 			index[key], statements = len(statements), append(statements, p.statement())
 		}
+
 		s := &statements[index[key]]
 		if p.class != "" && !slices.Contains(s.Classes, p.class) {
 			s.Classes = append(s.Classes, p.class)
@@ -198,6 +201,7 @@ func (p power) afterVerb() string {
 	case p.signers.Quorum > 0 && p.route != byDelegation:
 		parts[0] += " with " + p.signers.String()
 	}
+
 	if p.undo > 0 {
 		parts = append(parts, "with "+text.DurationInWords(p.undo)+" to undo")
 	} else if takesData(p.class) {
@@ -210,6 +214,7 @@ func (p power) afterVerb() string {
 		}
 		parts = append(parts, backup)
 	}
+
 	s := strings.Join(append(parts, conditions...), ", ")
 	switch {
 	case p.route == byDelegation:

@@ -99,6 +99,7 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 	if why := t.mayNot(r); why.Exists() {
 		return nil, RoleNotPermitted, why.String()
 	}
+
 	n := r.count(t.requestedBy, sigs)
 	switch {
 	case len(n.signers) >= r.quorum && len(n.offWeb) >= r.offWeb:
@@ -109,10 +110,11 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 				"let a holder cosign with a key that is not a passkey (writ cosign)",
 				r.name, countPeople(r.offWeb), len(n.offWeb))
 	case !n.held:
-		// Not even with a revoked or expired key.
+		// No holder has signed, not even with a revoked or expired key.
 		return nil, RoleNotPermitted, fmt.Sprintf("role: no signer holds %s (%s); its holders are %s",
 			r.name, strings.Join(n.notes, "; "), quoteAll(r.holders))
 	}
+
 	why := fmt.Sprintf("signatures: %d of the %s that role %s requires", len(n.signers), countPeople(r.quorum), r.name)
 	if len(n.notes) > 0 {
 		why += " (" + strings.Join(n.notes, "; ") + ")"
@@ -122,6 +124,7 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 	} else {
 		why += ": let other holders cosign"
 	}
+
 	// If enough people have signed, but some with revoked or expired keys, that is the
 	// more useful reason.
 	if len(n.signers)+len(n.lost) >= r.quorum {
@@ -161,6 +164,7 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 			t.each = append(t.each, worth{Fault(s.state), note})
 			continue
 		}
+
 		fault, unfit := r.accepts(requestedBy, s)
 		countsOffWeb := s.state == Signed && !unfit.Exists() && s.offWeb
 		// A second signature of a person can still count as one off the web.
@@ -169,6 +173,7 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 			t.offWeb[s.person] = true
 		}
 		t.held = t.held || slices.Contains(r.holders, s.person)
+
 		switch {
 		case s.state != Signed:
 			fault = Fault(s.state)
@@ -194,9 +199,11 @@ func (r *role) count(requestedBy string, sigs []signature) tally {
 			t.each = append(t.each, worth{})
 			continue
 		}
+
 		t.notes = append(t.notes, note)
 		t.each = append(t.each, worth{fault, note})
 	}
+
 	for _, s := range t.signers {
 		delete(t.lost, s.Person)
 	}

@@ -51,6 +51,7 @@ func Resolve(now time.Time, p *Policy, site Site, raw []byte) ResolutionDecision
 		d := p.refuse(r, why)
 		return ResolutionDecision{Reason: d.Reason, Detail: d.Detail, PolicySerial: d.PolicySerial}
 	}
+
 	if len(raw) == 0 {
 		return refuse(Unsigned, "envelope: missing, an op is settled only by a signed resolution")
 	}
@@ -58,21 +59,25 @@ func Resolve(now time.Time, p *Policy, site Site, raw []byte) ResolutionDecision
 	if err != nil {
 		return refuse(Malformed, err.Error())
 	}
+
 	signed, outcomes := u.Verify(p.trusted)
 	sigs := p.judge(now, outcomes)
 	if r, why := unusable("resolution", sigs); r != "" {
 		return refuse(r, why)
 	}
+
 	res := signed.Resolution()
 	signers, r, why := p.agree(now, site, termsOfResolution(res), sigs)
 	if r != "" {
 		return refuse(r, why)
 	}
+
 	// Verified must contain only the keys that counted. The results are cached.
 	verified, _ := u.Verify(p.keysOf(signers))
 	if verified == nil {
 		panic("gate: internal error: signatures that counted do not verify")
 	}
+
 	detail := fmt.Sprintf("roles.%s may resolve; signed by %s", res.Role, people(signers))
 	return ResolutionDecision{
 		Reason: Signed, Detail: text.Shorten(detail, MaxDetailBytes), Verified: verified, Signers: signers,

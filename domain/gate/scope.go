@@ -127,6 +127,7 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by string, not op.Ob
 			}
 		}
 	}
+
 	if !facts.Found {
 		if len(s.vmids) > 0 && guest {
 			return "", op.Becausef("vmid %d is not in %v, and the host has no such target, "+
@@ -134,6 +135,7 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by string, not op.Ob
 		}
 		return "", op.Because("the host has no such target, so no pool or storage can grant it")
 	}
+
 	if guest && facts.Pool != "" && slices.Contains(s.pools, facts.Pool) {
 		return "pool " + facts.Pool, op.Obstacle{}
 	}
@@ -141,6 +143,7 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by string, not op.Ob
 	if len(facts.Storages) > 0 && other < 0 && facts.StoragesUnclear == "" {
 		return "storages " + strings.Join(facts.Storages, ", "), op.Obstacle{}
 	}
+
 	var misses []string
 	if guest && len(s.vmids) > 0 {
 		misses = append(misses, fmt.Sprintf("vmid %d is not in %v", t.Guest.VMID, s.vmids))
@@ -152,6 +155,7 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by string, not op.Ob
 	default:
 		misses = append(misses, fmt.Sprintf("pool %s is not in %s", quote(facts.Pool), quoteAll(s.pools)))
 	}
+
 	switch {
 	case len(s.stores) == 0:
 	case other < 0 && facts.StoragesUnclear != "":

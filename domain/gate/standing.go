@@ -105,6 +105,7 @@ func (p *Policy) authenticateStanding(
 	refuse := func(reason Reason, format string, args ...any) (signedop.Document, Decision) {
 		return signedop.Document{}, p.refuse(reason, fmt.Sprintf(format, args...))
 	}
+
 	doc := u.UnverifiedDocument()
 	switch {
 	case r == nil:
@@ -121,13 +122,16 @@ func (p *Policy) authenticateStanding(
 		return refuse(StandingFrozen,
 			"all standing orders are frozen %s: sign urgent ops, or end the freeze (writ freeze --help)", r.Frozen)
 	}
+
 	order := r.Order.Unverified()
 	_, outcomes := r.Order.Verify(p.trusted)
 	sigs := p.judge(now, outcomes)
 	if reason, why := unusable("standing order", sigs); reason != "" {
 		return refuse(reason, "%s", why)
 	}
-	// Keys and roles count as they are now. But a guest that waits outlasts the order, whose dates only limit new removals.
+
+	// Keys and roles are checked as they are now. The order's dates only limit new removals, so a guest can wait in the
+	// recycle bin after the order expires.
 	valid := now
 	if at := indexOfUse(r.Uses, doc.Nonce); at >= 0 && doc.SetAside != "" {
 		valid = r.Uses[at].At
@@ -136,6 +140,7 @@ func (p *Policy) authenticateStanding(
 	if reason != "" {
 		return refuse(reason, "%s", why)
 	}
+
 	if reason, why := p.checkUse(now, site, order, doc, u.Digest(), r.Uses); reason != "" {
 		return refuse(reason, "%s", why)
 	}
@@ -182,6 +187,7 @@ func (p *Policy) checkUse(
 	case !now.Before(doc.ExpiresAt):
 		return Expired, fmt.Sprintf("expires_at: the op had to begin by %s, now it is %s: order it again", stamp(doc.ExpiresAt), stamp(now))
 	}
+
 	if why := exceeded(order.Limits, uses[:at+1]); why.Exists() {
 		return LimitReached, why.String()
 	}
@@ -275,16 +281,19 @@ func checkCooldown(doc signedop.Document, uses []StandingUse) op.Obstacle {
 	case use.Destroys == nil || !use.Destroys.Same(*guest):
 		return op.Because("the op was counted for another guest")
 	}
+
 	before := use.DestroyedHere
 	recent := uses[len(uses)-countSince(uses, use.At.Add(-VMIDCooldown-LaunchWithin)) : len(uses)-1]
 	if doc.SetAside != "" {
-		recent = nil // a person's click may follow at once, and can be undone; for tools, DestroyedHere includes these
+		// A person may remove the next guest at once, and can undo that. For tools, DestroyedHere includes the recent uses.
+		recent = nil
 	}
 	for _, u := range recent {
 		if u.Destroys != nil && u.Destroys.VMID == guest.VMID && !u.Destroys.Same(*guest) {
 			before = u.At.Add(LaunchWithin)
 		}
 	}
+
 	if before.IsZero() || use.At.Sub(before) >= VMIDCooldown {
 		return op.Obstacle{}
 	}
@@ -312,11 +321,13 @@ func (p *Policy) coverStanding(now time.Time, site Site, a *Authenticated, facts
 	if d.Reason != Standing {
 		return d
 	}
+
 	order := a.standing.Order.Unverified()
 	granted, why := p.roles[order.Role].grants(doc.Class, doc.Target, facts, under(order))
 	if granted == "" {
 		return p.refuse(OutOfScope, why)
 	}
+
 	scope, err := scopeOf(order)
 	if err != nil {
 		return p.refuse(Malformed, "standing order: "+err.Error())
@@ -325,10 +336,12 @@ func (p *Policy) coverStanding(now time.Time, site Site, a *Authenticated, facts
 	if by == "" {
 		return p.refuse(OutOfScope, fmt.Sprintf("target: %s is not in the scope of the standing order: %s", doc.Target, not))
 	}
+
 	// Deleting a snapshot neither stops writ nor changes its ledger, and the tool's snapshots would otherwise fill the storage.
 	if why := site.touchesSelf(doc.Class, doc.Target, facts); why.Exists() && !a.IsRotation() {
 		return p.refuse(Self, why.String())
 	}
+
 	d.StandingOrder = order.Nonce
 	d.Use = 1 + indexOfUse(a.standing.Uses, doc.Nonce)
 	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role,

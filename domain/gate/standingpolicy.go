@@ -28,6 +28,7 @@ type Lapse struct {
 func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop.StandingOrder]) *Lapse {
 	order := u.Unverified()
 	_, outcomes := u.Verify(p.trustedKeys())
+
 	var rejected, works []string
 	for _, c := range order.Classes {
 		switch a := p.accept(now, order.NotBefore, site, termsOfStandingOrder(order, c), outcomes); {
@@ -42,12 +43,14 @@ func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop
 	if len(rejected) > 0 {
 		return &Lapse{Why: rejected[0], Restored: order.Audience != site.Audience(), StillAllows: strings.Join(works, " and ")}
 	}
+
 	terms := termsOfStandingOrder(order, order.Classes...)
 	var ends []time.Time
 	for _, o := range outcomes {
 		ends = append(ends, p.keys[o.KeyID].notAfter, p.keys[o.KeyID].revokedAt)
 	}
 	slices.SortFunc(ends, time.Time.Compare)
+
 	for _, end := range slices.DeleteFunc(ends, now.After) {
 		if !p.accept(end, order.NotBefore, site, terms, outcomes).Accepted() {
 			return &Lapse{At: end, Why: "a key that signed it is only valid until then"}

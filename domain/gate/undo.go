@@ -55,8 +55,9 @@ func (p *Policy) checkUndo(now time.Time, doc signedop.Document, facts op.Facts,
 	if doc.Class != op.GuestDestroy {
 		return "", ""
 	}
+
 	r := p.roles[doc.Role]
-	// Without an undo in the policy any more, a guest still waits until the day that people signed.
+	// Even if the policy no longer demands an undo, the guest waits until the day in the signed document.
 	undo, _ := r.undo(doc.Class, doc.Target, facts, doc.SetAside != "" && !doc.AtOnce)
 	switch {
 	case doc.SetAside == "" && undo == 0:
@@ -78,6 +79,7 @@ func (p *Policy) checkUndo(now time.Time, doc signedop.Document, facts op.Facts,
 			"and role %s may only destroy it %s after that (undo)",
 			stamp(record.At), r.name, text.DurationInWords(undo))
 	}
+
 	if _, why := r.lacksBackup(now, doc, facts, record); why.Exists() {
 		return NotYetValid, "backup: " + why.String()
 	}

@@ -75,6 +75,7 @@ func (d PolicyDocument) Undercuts() (all []string) {
 			if !w.DemandsLessThan(s) || s.DemandsLessThan(w) {
 				continue
 			}
+
 			weaker, asWeak := powers.where(func(p power) bool { return p.role == weak }), d.signersOf(w, always)
 			for i, rule := range s.Allow {
 				var classes []op.Class
