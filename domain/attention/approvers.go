@@ -28,6 +28,7 @@ func OfApprovers(policy *gate.Policy, pages Pages, anyRemoved bool, now time.Tim
 			Remedy: "Add people and a role to the policy file, and " + reloadRemedy,
 		})
 	}
+
 	usable := make(map[string]gate.Person, len(doc.People))
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		keys := slices.Clone(doc.People[name].Keys)
@@ -42,6 +43,7 @@ func OfApprovers(policy *gate.Policy, pages Pages, anyRemoved bool, now time.Tim
 				keys[i].RevokedAt = now.UTC().Format(time.RFC3339) // in this copy only, so that it doesn't count below
 			}
 		}
+
 		usable[name] = gate.Person{Keys: keys}
 		if madeFor != "" && !works {
 			all = append(all, Entry{
@@ -51,15 +53,18 @@ func OfApprovers(policy *gate.Policy, pages Pages, anyRemoved bool, now time.Tim
 			})
 		}
 	}
+
 	doc.People = usable
 	if onThisPage, err := gate.Compile(doc, policy.Serial()); err == nil {
 		policy = onThisPage
 	}
+
 	for _, unmet := range policy.UnmetRoles(now) {
 		e := Entry{
 			Kind: Approvers, Subject: "role " + unmet.Role, Edition: fmt.Sprint(policy.Serial(), " ", unmet.Text),
 			Text: "Too few people can approve: " + unmet.Text, Remedy: "Give its holders new keys: sudo writ invite NAME",
 		}
+
 		// A role whose holders can't approve their own requests is fine if only programs make requests. It is a dead end if
 		// the last colleague has left.
 		if len(unmet.Requesters) > 0 {

@@ -167,6 +167,7 @@ func Collect(ctx context.Context, sources []Source) []Entry {
 			answers[i] <- found
 		}()
 	}
+
 	var all []Entry
 	for i, s := range sources {
 		found, answered := await(ctx, answers[i])
@@ -175,7 +176,8 @@ func Collect(ctx context.Context, sources []Source) []Entry {
 		}
 		all = append(all, found...)
 	}
-	if has(all, Ledger) { // it explains why the rest is unknown, or fails
+
+	if has(all, Ledger) { // a problem with the ledger explains the unknown states and the background failures
 		all = slices.DeleteFunc(all, func(e Entry) bool { return e.Kind == Unknown || e.Kind == Background })
 	}
 	if has(all, Host) {
@@ -188,6 +190,7 @@ func Collect(ctx context.Context, sources []Source) []Entry {
 		all = slices.DeleteFunc(all, func(e Entry) bool { return e.onlyExplains })
 	}
 	all = withoutRepeatedDamage(all)
+
 	kinds := Kinds()
 	slices.SortStableFunc(all, func(a, b Entry) int {
 		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))

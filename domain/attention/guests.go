@@ -25,6 +25,7 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 			Subject: g.Nonce.Short(), View: "bin", Notify: Elsewhere,
 			Requesters: []string{g.AskedBy, g.RequestedBy},
 		}
+
 		switch s := g.OrderStatus(); {
 		case g.Wait.Detaching, s.Guest == bin.StateDestroying && g.Wait.Remark != "":
 			e.Kind, e.Notify = Background, IfLasting
@@ -53,6 +54,7 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		}
 		all = append(all, e)
 	}
+
 	if unreadable > 0 {
 		all = append(all, Entry{
 			Kind: Unknown, Subject: "corrupt guests", Edition: fmt.Sprint(unreadable), View: "bin", Notify: IfLasting,

@@ -67,10 +67,12 @@ func OfStorages(uses []StorageUse, guests []request.Recycled) (all []Entry) {
 		if !u.isNearlyFull() {
 			continue
 		}
+
 		name := u.Storage
 		if !u.Shared {
 			name += " on node " + u.Node
 		}
+
 		waiting := 0
 		for i := range guests {
 			if u.holds(&guests[i]) {
@@ -80,6 +82,7 @@ func OfStorages(uses []StorageUse, guests []request.Recycled) (all []Entry) {
 		if waiting == 0 || slices.ContainsFunc(all, func(e Entry) bool { return e.Subject == name }) {
 			continue
 		}
+
 		all = append(all, Entry{
 			Kind: Storage, Subject: name, View: "bin", Notify: IfLasting,
 			Text: fmt.Sprintf("Storage %s is %d%% full, and holds %s in the recycle bin",

@@ -44,6 +44,7 @@ func overdueEntry(cause string, orders []*Order, now time.Time) Entry {
 	slices.SortFunc(orders, func(a, b *Order) int {
 		return cmp.Or(a.WaitingSince.Compare(b.WaitingSince), cmp.Compare(a.Nonce, b.Nonce))
 	})
+
 	first := orders[0]
 	e := Entry{
 		Kind: Overdue, Subject: op.DigestOf([]byte(cause)).String()[:8], Notify: OnceIfLasting, NeedsHost: true, View: first.view(),
@@ -53,12 +54,14 @@ func overdueEntry(cause string, orders []*Order, now time.Time) Entry {
 	if first.RetryAt.After(now) { // until then, the entry stays even if its cause is gone
 		e.Remedy += ". writ checks again by " + first.RetryAt.Format(time.RFC3339)
 	}
+
 	var names []string
 	for _, o := range orders {
 		// A caller that only sees its own orders must not learn of the others.
 		e.Requesters = slices.DeleteFunc(e.Requesters, func(name string) bool { return name == "" || (name != o.AskedBy && name != o.RequestedBy) })
 		names, e.orders = append(names, o.targetName()), append(e.orders, string(o.Nonce))
 	}
+
 	if others := names[1:]; len(others) > 0 {
 		e.Text += fmt.Sprintf(". %s the same cause: %s", count(len(others), "other order has", "other orders have"),
 			strings.Join(others[:min(len(others), maxNamed)], ", "))

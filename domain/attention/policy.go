@@ -38,6 +38,7 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 	if len(file.Withdraws) > 0 {
 		remains = ". The file would withdraw these, which are still in force: " + text.Clip(strings.Join(file.Withdraws, "; "), maxWithdrawn)
 	}
+
 	if file.Rejected != nil {
 		problem, _, _ := strings.Cut(strings.TrimSpace(file.Rejected.Error()), "\n")
 		return []Entry{{
@@ -47,9 +48,11 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 				file.Path, reloadRemedy),
 		}}
 	}
+
 	if file.Document.SameAs(inForce.Document()) {
 		return nil
 	}
+
 	if file.Outdated != "" && leads {
 		return []Entry{{
 			Kind: Policy, Subject: "outdated", Edition: remains,
@@ -65,6 +68,7 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 			Remedy: "Copy the leader's policy file to " + file.Path,
 		}}
 	}
+
 	if !leads {
 		return []Entry{{
 			Kind: Policy, Subject: "standby", Notify: Elsewhere,
@@ -72,6 +76,7 @@ func OfPolicyFile(file PolicyFile, inForce *gate.Policy, leads bool) []Entry {
 			Remedy: "Copy the leader's policy file to " + file.Path,
 		}}
 	}
+
 	return []Entry{{
 		Kind: Policy, Subject: "changed", Notify: IfLasting,
 		Text: "The policy file has changes that are not in force" + remains, Remedy: "Review " + file.Path + ", and " + reloadRemedy,

@@ -55,6 +55,7 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 	if !o.IsRenewable() {
 		remedy = "Without it, each operation needs an approval. " + replace
 	}
+
 	switch l := s.Lapse; {
 	case l.HasHappened() && l.Restored:
 		return Entry{
@@ -73,6 +74,7 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 		return expiry(OrderEnds, "A key that signed the standing order for "+o.Client, l.At, now,
 			"That ends the order, and strands its guests in the recycle bin. Sign it again with another key"), true
 	}
+
 	left := o.ExpiresAt.Sub(now)
 	for _, l := range s.Limits {
 		if left > 0 && l.Per == "" && l.Left <= l.Ops/10 {
@@ -82,6 +84,7 @@ func endOfOrder(s *standing.Shown, now time.Time) (_ Entry, ends bool) {
 			}, true
 		}
 	}
+
 	e := expiry(OrderEnds, what, o.ExpiresAt, now, remedy)
 	// The signers of a short order expect it to expire. So the entry sends no notice, and disappears when the order expires.
 	if o.ExpiresAt.Sub(o.NotBefore) <= orderNotice {

@@ -62,10 +62,12 @@ type sighting struct {
 func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	t.noteCoverage(entries, now)
 	t.noteOverdue(entries, now)
 	oldSince, oldAlarms := t.since, t.alarms
 	t.since, t.alarms = make(map[string]time.Time, len(entries)), make(map[string]string)
+
 	for _, e := range entries {
 		e.Subject = t.carryAlarms(e, oldAlarms, now)
 		t.listed[e.Topic()] = sighting{now, e.Text}
@@ -73,16 +75,19 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 		if _, seen := t.since[key]; seen && e.Kind == Overdue {
 			continue // the orders of one alarm now have several causes
 		}
+
 		t.since[key] = cmp.Or(oldSince[key], now)
 		for _, n := range e.orders { // otherwise an order whose cause keeps changing would never raise an alarm
 			if t.overdue[n].Before(t.since[key]) {
 				t.since[key] = t.overdue[n]
 			}
 		}
+
 		if o := (Occurrence{e, key, t.since[key]}); o.isDue(now) {
 			due = append(due, t.raise(o))
 		}
 	}
+
 	if now.Sub(t.began) < GracePeriod {
 		clear(t.alarms) // a standby doesn't know all causes, so its subjects may not be those of the leader's alarms
 	}

@@ -79,13 +79,16 @@ func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop
 		anyGuest.Identity = Identity{}
 		g.addKeep(anyGuest)
 	}
+
 	if len(g.Keeps) == 0 || doc.StandingOrder != "" {
 		return g.Keeps, nil
 	}
+
 	given, err := originOf(ctx, from, doc)
 	if err != nil {
 		return nil, err
 	}
+
 	var after []Keep
 	for _, k := range g.Keeps {
 		kept, err := k.momentIn(ctx, from, g.Stream)

@@ -79,6 +79,7 @@ func (g Guest) endDetach(l Look, now time.Time) Step {
 	case seen == nil:
 		return Step{Do: Read}
 	}
+
 	lacksProtection := !seen.Protection && !g.isTakenOver(seen.Observed)
 	liftMayArrive := seen.Digest == began.Digest && !l.LiftAnswered && now.Before(began.At.Add(lateLift))
 	switch {
@@ -90,6 +91,7 @@ func (g Guest) endDetach(l Look, now time.Time) Step {
 	case liftMayArrive:
 		return Step{At: began.At.Add(lateLift)}
 	}
+
 	e := &DetachEnded{}
 	if seen.Config.Matches(began.After) {
 		e.Config = began.After
@@ -115,6 +117,7 @@ func (g *Guest) followDetach(e Event) error {
 		if began == nil {
 			return errors.New("no detach has begun")
 		}
+
 		g.Detaching = nil
 		if e.Config == "" {
 			return nil
@@ -122,6 +125,7 @@ func (g *Guest) followDetach(e Event) error {
 		if g.Began == nil || e.Config != began.After {
 			return errors.New("its fingerprint was not announced")
 		}
+
 		g.Began = new(*g.Began) // copies of the guest share it
 		g.Began.Fingerprint.Config = e.Config
 	case *Kept, *Vanished:

@@ -84,6 +84,7 @@ func CompareDisks(before, now []ListedDisk, leftAt int64) (change string, next [
 			next = append(next, d) // a missing earlier value isn't a change
 			continue
 		}
+
 		was := next[i]
 		// A migration copies local disks. The copy is a new volume, which its storage may round up.
 		cameBack := d.Node != "" && was.CTime != 0 && leftAt >= was.CTime
@@ -92,6 +93,7 @@ func CompareDisks(before, now []ListedDisk, leftAt int64) (change string, next [
 		if copied && op.IsSimilarSize(was.Size, d.Size) {
 			resized = false
 		}
+
 		switch {
 		case resized:
 			return anotherSize(d.ID), nil

@@ -13,6 +13,7 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 	succeeded := o.State == op.StateSucceeded && g.isOwnOp(o)
 	destroying := g.State == StateDestroying
 	cause, failure := g.failureOf(o, now)
+
 	switch {
 	case o.State.InFlight():
 		return Step{At: now.Add(soon)}, true

@@ -112,10 +112,12 @@ func (g Guest) Apply(e Event) (Guest, error) {
 	if err != nil {
 		return g, err
 	}
+
 	next, head := g, e.Head()
 	if err := next.followDetach(e); err != nil {
 		return g, err
 	}
+
 	switch e := e.(type) {
 	case *Ordered:
 		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, NodeAhead: e.NodeAhead, Keeps: g.Keeps, Revoked: g.Revoked}
@@ -132,6 +134,7 @@ func (g Guest) Apply(e Event) (Guest, error) {
 	if err != nil {
 		return g, err
 	}
+
 	next.Events++
 	if state != g.State {
 		next.At = head.At
@@ -203,6 +206,7 @@ func (g *Guest) applyToOrder(e Event) error {
 		if g.State != StateLeaving && g.State != StateKept {
 			g.Cause, g.Reason = e.Cause, e.Reason
 		}
+
 		ids := []Identity{g.Order.Identity}
 		if g.Left != nil && g.Left.Identity.Type != "" {
 			ids = append(ids, g.Left.Identity)
@@ -210,6 +214,7 @@ func (g *Guest) applyToOrder(e Event) error {
 		if e.Identity.Type != "" {
 			ids = append(ids, e.Identity)
 		}
+
 		for _, id := range ids {
 			g.addKeep(Keep{Identity: id, Revision: g.Events, At: e.At, By: e.By, Reason: e.Reason})
 		}

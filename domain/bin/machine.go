@@ -45,6 +45,7 @@ func transitions() fsm.Events {
 		}
 		return e
 	}
+
 	all := fsm.Events{
 		on(TypeOrdered, StateEntering, StateNone, StateKept, StateGone),
 		on(TypeReplaced, StateEntering, StateEntering, StateWaiting, StateDue, StateStranded),
@@ -71,6 +72,7 @@ func transitions() fsm.Events {
 		on(TypeMarksRemoved, StateKept, StateLeaving),
 		on(TypeVanished, StateGone, StateEntering, StateWaiting, StateDue, StateStranded, StateLeaving, StateKept),
 	}
+
 	for _, s := range States() {
 		all = append(all, on(TypeKeepCarried, s, s))
 	}

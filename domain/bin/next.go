@@ -28,6 +28,7 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	case StateKept:
 		return g.recheck(l, now)
 	}
+
 	if g.Detaching != nil {
 		return g.endDetach(l, now)
 	}
@@ -40,18 +41,21 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	if e := cmp.Or(g.judge(l), g.expire(l, now)); e != nil {
 		return record(e)
 	}
+
 	switch g.State { //nolint:exhaustive // followOp has decided about destroying
 	case StateEntering:
 		return g.enter(l, policy, now)
 	case StateStranded:
 		return g.lookDaily(l, now)
 	}
+
 	if l.Uncovered != "" {
 		return record(g.strand(l, StrandedRefused, "its standing order no longer covers it (%s)", l.Uncovered))
 	}
 	if moved := g.laterDay(l, policy, now); moved != nil {
 		return record(moved)
 	}
+
 	demand := g.Terms.stricter(policy).BackupDemand
 	switch {
 	case now.Before(g.Day) || !l.Approved():
@@ -90,6 +94,7 @@ func (g Guest) judge(l Look) Event {
 	if seen == nil {
 		return nil
 	}
+
 	neverOff := g.Order.Running && g.Check.OffAt.IsZero()
 	marked := !l.MarkedAt.IsZero() || g.hasBinNote(seen.Observed)
 	switch {
@@ -109,8 +114,9 @@ func (g Guest) judge(l Look) Event {
 	case seen.HistoryLost != "":
 		return g.strand(l, StrandedHistory, "writ can't check whether %s was used (%s)", g.guestName(), seen.HistoryLost)
 	case l.Op.FenceStands():
-		return nil // which protects it
+		return nil // the fence protects the guest
 	}
+
 	var change string
 	if g.State == StateEntering {
 		change = g.ChangedSinceRequest(seen.Observed)
@@ -161,6 +167,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	case g.InBin() && l.MarkedAt.IsZero():
 		return g.mark(l, now)
 	}
+
 	e := &Began{
 		Check: seen.check(), Terms: g.Terms.stricter(policy), Fingerprint: fingerprintOf(seen.Observed),
 		Since: g.daysCountFrom(l, now), Day: g.Day,
@@ -169,6 +176,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	if g.hasBinNote(seen.Observed) {
 		e.Autostart = seen.Config.StartedAtBoot
 	}
+
 	if g.InBin() && !g.Order.AtOnce {
 		e.Day = later(g.Day, roundUpToSecond(DayInBin(e.Since, e.Undo(), now)))
 	} else if !g.InBin() && now.After(g.Day) { // it was still in use on its day, so people don't expect it to go when they stop it

@@ -19,10 +19,12 @@ func (g Guest) WaitOf(ctx context.Context, from journal.Ledger, request op.Nonce
 	case g.State == StateNone || !madeAt.Before(g.OrderedAt):
 		return Guest{}, nil
 	}
+
 	first, err := g.waitBefore(ctx, from, request)
 	if err != nil {
 		return Guest{}, err
 	}
+
 	wait := New(g.Stream)
 	wait.Events = first
 	for rec, err := range from.ReadStream(ctx, eventstore.StreamID(g.Stream), eventstore.Revision(first)) { // Load has checked the chain
@@ -33,6 +35,7 @@ func (g Guest) WaitOf(ctx context.Context, from journal.Ledger, request op.Nonce
 		if rec.Type == TypeOrdered && (wait.hadOrder(request) || wait.Order.MadeAt.After(madeAt)) {
 			break
 		}
+
 		e, err := Decode(rec.Type, rec.Data)
 		if err == nil {
 			wait, err = wait.Apply(e)
@@ -41,6 +44,7 @@ func (g Guest) WaitOf(ctx context.Context, from journal.Ledger, request op.Nonce
 			return Guest{}, err
 		}
 	}
+
 	if !wait.hadOrder(request) {
 		return Guest{}, nil
 	}
@@ -56,10 +60,12 @@ func (g Guest) waitBefore(ctx context.Context, from journal.Ledger, request op.N
 	if g.Events <= near {
 		return 0, nil
 	}
+
 	made, _, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0)
 	if err != nil {
 		return 0, err
 	}
+
 	low, high := uint64(0), g.Events
 	for high-low > near {
 		end := high

@@ -20,7 +20,7 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	case l.Frozen != "" && unattended:
 		s := g.wait(l, demand.Backup, now)
 		s.Why = "its day has come, but nothing is destroyed unattended: " + l.Frozen
-		if s.Do != Hold { // which would read the guest each time
+		if s.Do != Hold { // a Hold would read the guest on every retry
 			s.At = now.Add(soon)
 		}
 		return s
@@ -43,12 +43,14 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	case l.Survey.HasTemporaryLock(): // its task can change the guest for a while
 		return held(l.Survey.Obstacles.String())
 	}
+
 	if change := g.changeIn(l.Survey, l.Plan); change != "" {
 		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
 	}
 	if i := l.Survey.Obstacles.Index(op.FieldAddress); i >= 0 { // the guest itself is unchanged, so its days still count
 		return record(g.strand(l, StrandedRefused, "%s", l.Survey.Obstacles[i].Text))
 	}
+
 	lacksProtection := demand.ProtectBackup && !l.Backup.Protected
 	switch {
 	case len(l.Survey.Obstacles) > 0:
@@ -59,6 +61,7 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 		// This comes last. A guest that is held for days gets a new backup every night, and only a few can be protected.
 		return Step{Do: Protect}
 	}
+
 	return record(&Released{Check: seen.check(), Attempt: l.Op.Attempt + 1})
 }
 

@@ -59,6 +59,7 @@ func (s Stay) Apply(setAside op.Nonce, typ string, data []byte) (Stay, error) {
 	if err != nil {
 		return s, err
 	}
+
 	about, at := op.Nonce(""), time.Time{}
 	switch e := e.(type) {
 	case *op.SetAside:
@@ -72,12 +73,14 @@ func (s Stay) Apply(setAside op.Nonce, typ string, data []byte) (Stay, error) {
 		about, at = e.SetAside, e.At
 		s.Node = e.Node
 	}
+
 	switch {
 	case about != setAside:
 		return s, fmt.Errorf("it belongs to %s", about.Short())
 	case at.Before(s.OffAt):
 		return s, errors.New("it is older than the previous event")
 	}
+
 	s.OffAt = at
 	return s, nil
 }

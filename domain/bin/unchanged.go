@@ -130,6 +130,7 @@ func (g Guest) configChange(seen op.Observed) string {
 	if g.Order.Target.Guest == nil { // the record doesn't describe a volume's owner
 		return changed
 	}
+
 	changes := g.diskChanges(seen)
 	compare := func(what string, was, now []string) {
 		list := func(all []string) string {
@@ -139,6 +140,7 @@ func (g Guest) configChange(seen op.Observed) string {
 			changes = append(changes, fmt.Sprintf("its %s went from %s to %s", what, list(was), list(now)))
 		}
 	}
+
 	if g.State != StateEntering && g.Began.Facts.Found {
 		compare("tags", g.Began.Facts.Tags, seen.Config.Tags)
 	}
@@ -148,6 +150,7 @@ func (g Guest) configChange(seen op.Observed) string {
 	if was.VMGenID != "" { // older versions didn't record it
 		compare("vmgenid", []string{was.VMGenID}, []string{now.VMGenID})
 	}
+
 	if len(changes) == 0 {
 		return changed
 	}

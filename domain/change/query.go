@@ -50,6 +50,7 @@ func (q *Query) Matches(c *Change) bool {
 	if c.Gap != nil && c.Gap.From.Before(began) {
 		began = c.Gap.From
 	}
+
 	tooEarly := !q.From.IsZero() && c.At.Before(q.From)
 	tooLate := !q.Until.IsZero() && !began.Before(q.Until)
 	switch {
@@ -68,6 +69,7 @@ func (q *Query) Matches(c *Change) bool {
 	case q.Person != "" && !slices.Contains(c.people(), q.Person):
 		return false
 	}
+
 	return q.Search == "" || c.contains(strings.ToLower(q.Search))
 }
 

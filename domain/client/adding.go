@@ -22,6 +22,7 @@ func (m *TaskWatcher) Adds(
 	if err != nil || own == nil {
 		return nil
 	}
+
 	var older []string // disks with the guest's number
 	for _, storage := range storages {
 		disks, err := m.host.DisksOf(ctx, before.Node, storage, before.VMID)
@@ -30,6 +31,7 @@ func (m *TaskWatcher) Adds(
 		}
 		older = append(older, disks...)
 	}
+
 	record := func(ctx context.Context, seen op.Observed, err error) error {
 		if err != nil || GuestOf(seen).Compare(GuestOf(before)) != op.MatchSame {
 			return err
@@ -43,6 +45,7 @@ func (m *TaskWatcher) Adds(
 			}
 		})
 	}
+
 	return func(ctx context.Context, upid string) {
 		m.watchChange(ctx, &watchedTask{client: client, at: at, upid: upid, record: record})
 	}

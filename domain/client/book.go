@@ -110,6 +110,7 @@ func (b *Book) See(ctx context.Context, client string, guests []Guest) {
 	if client != Everybody {
 		b.See(ctx, Everybody, guests)
 	}
+
 	p := b.cacheOf(client)
 	p.mu.RLock()
 	news, reachable := p.h.newGuests(guests), !b.clock.Now().Before(p.retryAt)
@@ -117,6 +118,7 @@ func (b *Book) See(ctx context.Context, client string, guests []Guest) {
 	if len(news) == 0 {
 		return
 	}
+
 	if reachable {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
 		defer cancel()
@@ -124,6 +126,7 @@ func (b *Book) See(ctx context.Context, client string, guests []Guest) {
 			return
 		}
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unrecorded = p.h.newGuests(slices.Concat(p.unrecorded, news))
@@ -221,6 +224,7 @@ func (b *Book) recordSeen(ctx context.Context, p *clientCache, guests []Guest) e
 	if err := b.recordConflicts(ctx, p); err != nil {
 		return err
 	}
+
 	for more := true; more; {
 		p.mu.RLock()
 		all := slices.Concat(p.unrecorded, guests)
@@ -228,6 +232,7 @@ func (b *Book) recordSeen(ctx context.Context, p *clientCache, guests []Guest) e
 		if len(all) == 0 {
 			return nil
 		}
+
 		err := b.record(ctx, p, func(h *History) (Event, error) {
 			news := h.newGuests(all)
 			more = len(news) > maxGuestsPerEvent
@@ -239,6 +244,7 @@ func (b *Book) recordSeen(ctx context.Context, p *clientCache, guests []Guest) e
 		if err != nil {
 			return err
 		}
+
 		p.mu.Lock()
 		p.unrecorded = p.h.newGuests(p.unrecorded)
 		p.mu.Unlock()

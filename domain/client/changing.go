@@ -20,6 +20,7 @@ func (m *TaskWatcher) Changes(ctx context.Context, client string, at op.Target) 
 	if err != nil {
 		return nil, fmt.Errorf("the guest can't be read: %w", err)
 	}
+
 	c := identityChange{client: client, before: before}
 	err = m.book.Record(ctx, client, func(h *History) (Event, error) {
 		var meaning Meaning
@@ -28,13 +29,14 @@ func (m *TaskWatcher) Changes(ctx context.Context, client string, at op.Target) 
 		}
 		c.own = meaning.Own
 		if meaning.Verdict == Means || !h.canBeDisguised(at.Guest.VMID) {
-			return nil, nil // it can't come to look like one that the client means
+			return nil, nil // the change can't disguise the guest as one that the client means
 		}
 		return &Disguised{VMID: at.Guest.VMID}, nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the ledger can't be written to: %w", err)
 	}
+
 	return func(ctx context.Context, upid string) {
 		record := func(ctx context.Context, now op.Observed, err error) error {
 			if errors.Is(err, errGone) {

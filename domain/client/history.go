@@ -116,12 +116,14 @@ func (h *History) apply(e Event, revision uint64) {
 	case *MadeGuest:
 		n := h.vmidHistory(e.Guest.VMID)
 		n.taken, n.disguised = time.Time{}, time.Time{}
+
 		made := &Made{Stream: Stream(h.Client), Revision: revision, At: e.At, upid: e.UPID}
 		for _, m := range n.sightings {
 			if m.made != nil && m.made.upid == e.UPID {
 				made.At = m.made.At // its identity has changed
 			}
 		}
+
 		if made.At.Equal(e.At) && !n.creating && n.hadOther(e.Guest) {
 			n.beginCreate(e.At) // older versions did not record when a client began
 		}
@@ -146,6 +148,7 @@ func (h *History) apply(e Event, revision uint64) {
 		h.newest = append(h.newest, o)
 		key := o.Intent.Target.Key()
 		h.byTarget[key] = append(h.byTarget[key], o)
+
 		for h.at.Sub(h.newest[0].At) > Memory {
 			h.forgetOldest()
 		}

@@ -58,6 +58,7 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 	if unseen {
 		return Meaning{Verdict: Unproven, Unseen: true, Why: h.Client + " has never looked at this guest through writ"}
 	}
+
 	var m sighting
 	var since []sighting
 	match := op.MatchUnknown
@@ -65,6 +66,7 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 		m, since = n.intendedGuest(now)
 		match = m.guest.Compare(found)
 	}
+
 	mayBeFound := func(later sighting) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }
 	switch {
 	case m.made != nil && match == op.MatchSame && !op.CompareGuests(m.guest.identity(), found.identity()).OnlyByMACs():

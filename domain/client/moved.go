@@ -47,6 +47,7 @@ func (m *TaskWatcher) Moves(ctx context.Context, client string, at op.Target, to
 	if err != nil {
 		return nil
 	}
+
 	listed := make(map[string][]string) // the guest's disks, by storage
 	for _, volid := range append(slices.Clone(before.Volumes), to+":") {
 		storage, _, _ := strings.Cut(volid, ":")
@@ -58,6 +59,7 @@ func (m *TaskWatcher) Moves(ctx context.Context, client string, at op.Target, to
 			return nil
 		}
 	}
+
 	return func(upid string) { //nolint:contextcheck // the move outlives the call
 		m.watch(&watchedTask{client: client, at: at, upid: upid, record: func(ctx context.Context, after op.Observed, err error) error {
 			if err != nil {

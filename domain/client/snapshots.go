@@ -81,6 +81,7 @@ func (m *TaskWatcher) WatchSnapshot(ctx context.Context, client string, at op.Ta
 	if m.Snapshots == nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(m.book.Patience, recordTimeout))
 	defer cancel()
 	wanted, err := m.Snapshots.Wanted(ctx, client)
@@ -88,6 +89,7 @@ func (m *TaskWatcher) WatchSnapshot(ctx context.Context, client string, at op.Ta
 	if err != nil || (!wanted && earlier.made == nil) {
 		return
 	}
+
 	record := func(ctx context.Context, seen op.Observed, err error) error {
 		if err = errors.Join(err, m.book.endSnapshot(ctx, at.Guest.VMID, name, "")); err != nil || !wanted {
 			return err
@@ -96,11 +98,13 @@ func (m *TaskWatcher) WatchSnapshot(ctx context.Context, client string, at op.Ta
 		if err != nil {
 			return fmt.Errorf("snapshot %s: %w", name, err)
 		}
+
 		_, err = snapshotJournal(m.book.store, m.clock, seen.VMID, name).Update(ctx, func(snapshotRecord) (journal.Event, error) {
 			return &MadeSnapshot{Header: m.book.header(client, m.book.clock.Now()), Snapshot: made, UPID: upid}, nil
 		})
 		return err
 	}
+
 	m.watch(&watchedTask{client: client, at: at, upid: upid, live: true, record: record}) //nolint:contextcheck // it outlives the call
 }
 

@@ -96,6 +96,7 @@ func (m *TaskWatcher) WatchCreation(client string, at op.Target, upid string, ho
 		if err != nil {
 			return err
 		}
+
 		return m.retry(ctx, func() error {
 			err := m.book.Record(ctx, client, func(h *History) (Event, error) {
 				if h.madeBy(vmid, upid) {
@@ -106,6 +107,7 @@ func (m *TaskWatcher) WatchCreation(client string, at op.Target, upid string, ho
 			if err != nil {
 				return err
 			}
+
 			return m.book.ChangeOwns(ctx, client, vmid, upid, func(o *Owns) {
 				o.Protection = seen.Protection
 				if how.NewDisks {
@@ -114,6 +116,7 @@ func (m *TaskWatcher) WatchCreation(client string, at op.Target, upid string, ho
 			})
 		})
 	}
+
 	m.watch(&watchedTask{client: client, at: at, upid: upid, live: how.Live, record: record})
 }
 
@@ -199,23 +202,25 @@ func (m *TaskWatcher) poll(ctx context.Context, g *watchedTask) error {
 		if g.upid == "" {
 			return m.record(ctx, g, working)
 		}
+
 		asked := m.clock.Now()
 		t, err := m.host.Task(ctx, g.upid)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return err
-		case err != nil: // it is asked again
+		case err != nil: // the next poll retries
 		case g.existed && (t.Phase == host.TaskForgotten || t.Phase == host.TaskEnded):
 			return m.record(ctx, g, working)
 		case t.Phase == host.TaskForgotten:
 			return errors.New("the host does not know its task any more")
 		case t.Phase == host.TaskEnded && !host.Succeeded(t.ExitStatus):
-			return nil // it was not made
+			return nil // the task failed, so it created nothing
 		case t.Phase == host.TaskEnded:
 			return m.record(ctx, g, working)
 		default:
 			working = asked
 		}
+
 		if err := m.waitForPoll(ctx, g.pollNow); err != nil {
 			return err
 		}

@@ -155,6 +155,7 @@ func (c *copier) appendFrom(ctx context.Context, from Cursor) error {
 		batch, size = batch[:0], 0
 		return err
 	}
+
 	for e, err := range c.source.ReadAll(ctx, from, Filter{}) {
 		if err != nil {
 			return fmt.Errorf("the source: %w", err)
@@ -162,6 +163,7 @@ func (c *copier) appendFrom(ctx context.Context, from Cursor) error {
 		if c.leaves(e.Stream) {
 			continue
 		}
+
 		more := len(e.Data) + len(e.Metadata)
 		full := len(batch) == MaxAppendEvents || size+more > MaxEventBytes
 		if len(batch) > 0 && (full || batch[0].Stream != e.Stream) {
@@ -169,6 +171,7 @@ func (c *copier) appendFrom(ctx context.Context, from Cursor) error {
 				return err
 			}
 		}
+
 		batch = append(batch, e)
 		size += more
 		c.report.Copied++
@@ -185,6 +188,7 @@ func (c *copier) put(ctx context.Context, batch []Recorded) error {
 	if first.Revision > 0 {
 		expected = At(first.Revision - 1)
 	}
+
 	events := make([]Proposed, len(batch))
 	for i, e := range batch {
 		if e.Revision != first.Revision+Revision(i) {
@@ -195,6 +199,7 @@ func (c *copier) put(ctx context.Context, batch []Recorded) error {
 		}
 		events[i] = Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}
 	}
+
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		done, err := c.target.Append(ctx, first.Stream, expected, events...)
 		var wrong *WrongRevisionError
@@ -218,6 +223,7 @@ func (c *copier) put(ctx context.Context, batch []Recorded) error {
 		if errors.As(err, &corrupt) {
 			return fmt.Errorf("the target: %w", err)
 		}
+
 		// The outcome is unknown. Repeating the append settles it.
 		timer := time.NewTimer(pause)
 		select {
@@ -241,6 +247,7 @@ const (
 func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 	next, stop := iter.Pull2(c.source.ReadAll(ctx, Cursor{}, Filter{}))
 	defer stop()
+
 	at := Cursor{}
 	c.foreign = "" // the source may have this stream by now
 	var events, streams, foreign uint64
@@ -254,6 +261,7 @@ func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 				return at, err
 			}
 		}
+
 		if !have || !same(waiting, t) {
 			if err := c.mustBeForeign(ctx, t, waiting, have); err != nil {
 				return at, err
@@ -261,6 +269,7 @@ func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 			foreign++
 			continue
 		}
+
 		have = false
 		at = After(waiting.Position)
 		events++
@@ -274,6 +283,7 @@ func (c *copier) compare(ctx context.Context, phase CopyPhase) (Cursor, error) {
 		}
 		c.reportProgress(phase, events, waiting.Position)
 	}
+
 	c.report.Events = events
 	c.report.Streams = streams
 	c.report.Foreign = foreign
@@ -298,11 +308,13 @@ func (c *copier) mustBeForeign(ctx context.Context, t, want Recorded, have bool)
 	if t.Stream == c.foreign {
 		return nil // checked for the event before
 	}
+
 	differs := &DifferentError{Stream: t.Stream, Revision: t.Revision}
 	if c.leaves(t.Stream) {
 		differs.Why = "the stream belongs only to the source"
 		return differs
 	}
+
 	_, err := c.source.Head(ctx, t.Stream)
 	switch {
 	case errors.Is(err, ErrStreamNotFound):

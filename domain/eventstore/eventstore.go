@@ -304,6 +304,7 @@ func CheckAppend(stream StreamID, expected Expected, events []Proposed) error {
 	refuse := func(format string, args ...any) error {
 		return &InvalidError{Stream: stream, Why: fmt.Sprintf(format, args...)}
 	}
+
 	switch {
 	case stream == "":
 		return refuse("the stream has no name")
@@ -320,11 +321,13 @@ func CheckAppend(stream StreamID, expected Expected, events []Proposed) error {
 	case len(events) > MaxAppendEvents:
 		return refuse("%d events in one append, at most %d are allowed", len(events), MaxAppendEvents)
 	}
+
 	// Higher revisions would wrap around to 0, the revision of a new stream's first event. And
 	// EventStoreDB's protocol uses them as special values.
 	if r, ok := expected.Revision(); ok && uint64(r) > math.MaxInt64-uint64(len(events)) {
 		return refuse("revision %d was expected, no stream gets that far", r)
 	}
+
 	seen := make(map[EventID]bool, len(events))
 	total := 0
 	for i, e := range events {
@@ -343,6 +346,7 @@ func CheckAppend(stream StreamID, expected Expected, events []Proposed) error {
 		}
 		seen[e.ID] = true
 	}
+
 	if total > MaxEventBytes {
 		return refuse("%d bytes in one append, at most %d are allowed", total, MaxEventBytes)
 	}

@@ -124,9 +124,11 @@ func (s *Store) announce(ctx context.Context, f *Feature) {
 		s.tellOnce(f)
 		return
 	}
+
 	if s.has(f) {
 		return
 	}
+
 	on, err := On(ctx, s.Store)
 	for _, u := range on {
 		s.learn(u.Feature)
@@ -134,6 +136,7 @@ func (s *Store) announce(ctx context.Context, f *Feature) {
 	if s.has(f) {
 		return
 	}
+
 	s.tellOnce(f)
 	if err == nil {
 		_, err = s.journal.Append(ctx, f.Name, TypeUsed, func(uint64) ([]byte, error) {

@@ -42,6 +42,7 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	if why := absent(in, seen); why != nil {
 		return why
 	}
+
 	var why op.Obstacles
 	if in.Target.Guest != nil {
 		why = append(why, identityMismatch(in, x, seen)...)
@@ -50,6 +51,7 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	if len(why) > 0 && !in.Class.Benign() {
 		why[len(why)-1].Text += "; it has changed, or it is another one: look at it before you order this again"
 	}
+
 	if x.Plan != "" && x.Plan != seen.Plan {
 		gone := missingVolumes(seen)
 		if gone != "" {
@@ -61,6 +63,7 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	}
 	why = append(why, damagedSince(x.Archive, seen.Archive)...)
 	why = append(why, otherRun(in, x, seen)...)
+
 	if !seen.NodeOnline {
 		why = append(why, op.Obstaclef("node", "%s is not online", seen.Node))
 	}
@@ -150,6 +153,7 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 			why = append(why, op.Unexpected(field, strconv.Quote(want), strconv.Quote(got)))
 		}
 	}
+
 	g := *in.Target.Guest
 	changed := op.CompareGuests(x.Identity(g), seen.Identity()).SinceSigning()
 	if changed.Guest {
@@ -159,6 +163,7 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 	if in.Class.Benign() {
 		return why
 	}
+
 	differs(changed.Name, "name", x.Name, seen.Name)
 	differs(changed.SMBIOSUUID, "smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
 	differs(changed.VMGenID, "vmgenid", x.VMGenID, seen.VMGenID)

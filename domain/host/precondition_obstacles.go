@@ -80,6 +80,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		}
 		return op.Obstacles{op.Obstaclef(field, format, args...)}
 	}
+
 	switch c {
 	case class.Unprotected:
 		return failIf(seen.Protection, op.FieldProtection, "%s", protected(in, seen))

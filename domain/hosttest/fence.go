@@ -20,6 +20,7 @@ func (h *Host) FindTasks(ctx context.Context, l *op.Launching) (host.TaskSearch,
 			return host.TaskSearch{}, ctx.Err()
 		}
 	}
+
 	h.Lock()
 	defer h.Unlock()
 	if err := h.fail("FindTasks"); err != nil {
@@ -28,6 +29,7 @@ func (h *Host) FindTasks(ctx context.Context, l *op.Launching) (host.TaskSearch,
 	if h.Searcher != nil {
 		return h.Searcher(h, l), nil
 	}
+
 	s := host.TaskSearch{Exact: true, Complete: true}
 	for upid := range h.Tasks {
 		if h.owners[upid] == l.OpID {
@@ -91,6 +93,7 @@ func (h *Host) LiftFence(_ context.Context, l *op.Launching, f *op.Fenced, notBe
 	if err := h.fail("LiftFence"); err != nil {
 		return host.Lifting{}, err
 	}
+
 	vmid := l.Target.Guest.VMID
 	g := h.Guests[vmid]
 	switch {
@@ -103,6 +106,7 @@ func (h *Host) LiftFence(_ context.Context, l *op.Launching, f *op.Fenced, notBe
 	case time.Now().Before(notBefore):
 		return host.Lifting{State: host.NotYet}, nil
 	}
+
 	g.Protection, g.Digest = false, f.Protection.Before
 	h.Guests[vmid] = g
 	h.Lifts++

@@ -25,11 +25,13 @@ func (h *Host) Observe(ctx context.Context, a host.Attempt) (op.Observed, error)
 	if h.OnLook != nil {
 		h.OnLook()
 	}
+
 	h.Lock()
 	defer h.Unlock()
 	if err := cmp.Or(h.Unreachable, h.Busy); err != nil {
 		return op.Observed{}, err
 	}
+
 	h.Surveys++
 	seen := h.withFingerprint(h.Guests[a.Intent.Target.Guest.VMID])
 	if h.Detailed {
@@ -38,6 +40,7 @@ func (h *Host) Observe(ctx context.Context, a host.Attempt) (op.Observed, error)
 	if a.Survey != nil && a.Survey.Digest != seen.Digest {
 		return op.Observed{}, errors.New("the guest has changed")
 	}
+
 	if !h.Undated {
 		seen.NodeTime = cmp.Or(seen.NodeTime, time.Now().Unix())
 	}
@@ -64,6 +67,7 @@ func (h *Host) Launch(_ context.Context, a host.Attempt, l *op.Launching) (strin
 	if h.Lossy.Load() {
 		return "", errLost
 	}
+
 	lost := error(nil)
 	if h.OnLaunch != nil {
 		lost = h.OnLaunch(l.Nonce)
@@ -72,6 +76,7 @@ func (h *Host) Launch(_ context.Context, a host.Attempt, l *op.Launching) (strin
 	if l.Target.Guest != nil {
 		vmid = l.Target.Guest.VMID
 	}
+
 	h.Lock()
 	h.launches = append(h.launches, Launch{Nonce: l.Nonce, At: clocktest.Clock{}.Now(), Guest: h.Guests[vmid], Attempt: a, Announced: l})
 	h.inFlight[vmid]++
@@ -79,6 +84,7 @@ func (h *Host) Launch(_ context.Context, a host.Attempt, l *op.Launching) (strin
 	launcher := h.Launcher
 	h.Unlock()
 	defer h.Do(func(h *Host) { h.inFlight[vmid]-- })
+
 	if launcher != nil {
 		return launcher(h, l)
 	}

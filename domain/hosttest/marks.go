@@ -49,6 +49,7 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 	if m.Marks.Delay > 0 {
 		_ = clocktest.Clock{}.Wait(context.WithoutCancel(ctx), m.Marks.Delay) // the write outlives its caller
 	}
+
 	m.Lock()
 	defer m.Unlock()
 	switch {
@@ -57,9 +58,11 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 	case m.Marks.Lossy:
 		return "", errLost
 	}
+
 	p, g := a.Intent.Params, m.Guests[l.Target.Guest.VMID]
 	g.Digest = fmt.Sprintf("%.40s", op.DigestOf([]byte(g.Digest)).String())
 	g.Config.FenceLine = false
+
 	if l.Class == op.GuestKeep {
 		g.Config.Autostart = g.Config.Autostart || *cmp.Or(p.Autostart, &g.Config.StartedAtBoot)
 		g.Config.StartedAtBoot = false
@@ -75,6 +78,7 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 		}
 		g.Protection, g.Config.Autostart = true, false
 	}
+
 	m.Guests[l.Target.Guest.VMID], m.Marks.Applied[l.Nonce] = g, true
 	return "", m.Marks.Answer
 }

@@ -58,10 +58,12 @@ func (a *Appender) findTail(ctx context.Context) error {
 func (a *Appender) Append(ctx context.Context, correlation, typ string, build func(revision uint64) ([]byte, error)) (uint64, error) {
 	a.lock <- struct{}{}
 	defer func() { <-a.lock }()
+
 	for {
 		if err := a.findTail(ctx); err != nil {
 			return 0, err
 		}
+
 		data, err := build(a.tail.Next)
 		if err != nil {
 			return 0, err
@@ -70,6 +72,7 @@ func (a *Appender) Append(ctx context.Context, correlation, typ string, build fu
 		if err != nil {
 			return 0, err
 		}
+
 		done := AppendRecord(ctx, a.store, a.Stream, rec)
 		switch done.Outcome {
 		case AppendOK:

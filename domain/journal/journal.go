@@ -68,10 +68,12 @@ func (j *Journal[S]) Update(ctx context.Context, decide func(S) (Event, error)) 
 	case <-ctx.Done():
 		return j.stream.Empty, ctx.Err()
 	}
+
 	for {
 		if err := j.stream.catchUp(ctx, j.store, &j.current); err != nil {
 			return j.current.state, err
 		}
+
 		e, err := decide(j.current.state)
 		if e == nil || err != nil {
 			return j.current.state, err
@@ -103,6 +105,7 @@ func (j *Journal[S]) append(ctx context.Context, e Event) (lost bool, err error)
 	if err != nil {
 		return false, err
 	}
+
 	// An event that can't be folded would make the stream unreadable.
 	if j.stream.Check != nil {
 		err = j.stream.Check(j.current.state, rec)
@@ -112,6 +115,7 @@ func (j *Journal[S]) append(ctx context.Context, e Event) (lost bool, err error)
 	if err != nil {
 		return false, fmt.Errorf("%s can't be recorded: %w", e.Type(), err)
 	}
+
 	began := j.clock.Now()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		trying, cancel := context.WithTimeout(ctx, appendTimeout)
@@ -126,6 +130,7 @@ func (j *Journal[S]) append(ctx context.Context, e Event) (lost bool, err error)
 			return false, j.stream.redact(done.Err)
 		case AppendUnknown:
 		}
+
 		// The event may be on record, or still on its way there. A new decision now could record it twice. So
 		// exactly the same append is repeated: the store recognizes it, and either confirms it or reports
 		// another event in its place. Then the first try can't succeed any more either.
@@ -185,6 +190,7 @@ func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error
 			*f = known
 		}
 	}
+
 	next := f.tail.Next
 	if next == 0 && s.Newest > 0 {
 		switch head, err := from.Head(ctx, eventstore.StreamID(s.Name)); {
@@ -196,6 +202,7 @@ func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error
 			next = uint64(head.Revision) + 1 - s.Newest
 		}
 	}
+
 	for rec, err := range Records(from.ReadStream(ctx, eventstore.StreamID(s.Name), eventstore.Revision(next))) {
 		var damaged *eventstore.CorruptError
 		var tail op.Tail
@@ -217,6 +224,7 @@ func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error
 		if err != nil {
 			return s.redact(err)
 		}
+
 		if s.Memo != nil && s.Settled(f.state) {
 			s.Memo.remember(from, s.Name, *f)
 		}

@@ -78,6 +78,7 @@ func AppendRecord(ctx context.Context, store eventstore.Appender, stream string,
 	for i, rec := range recs {
 		events[i] = proposed(rec)
 	}
+
 	rec := recs[len(recs)-1]
 	got, err := store.Append(ctx, eventstore.StreamID(stream), expectBefore(recs[0].Revision), events...)
 	var wrong *eventstore.WrongRevisionError

@@ -95,6 +95,7 @@ func In(e eventstore.Recorded) (use Use) {
 	if !mayNameKeys(e) || json.Unmarshal(e.Data, &said) != nil {
 		return use // the audit reports damaged events
 	}
+
 	switch e.Type {
 	case request.TypeApproved, standing.TypeUsed:
 		use.Approves = said.Nonce
@@ -104,6 +105,7 @@ func In(e eventstore.Recorded) (use Use) {
 			return use
 		}
 	}
+
 	use.Keys = make(map[string]time.Time)
 	if said.Key != "" {
 		use.Keys[said.Key] = said.At

@@ -44,6 +44,7 @@ func merge(all []Notice) Notice {
 	if n.burst.burst != "" {
 		return mergeBurst(all)
 	}
+
 	title, warned := n.member.title, make(map[string]int)
 	var warnings, intros, lines, nonces, short []string
 	noUndo := 0
@@ -53,8 +54,9 @@ func merge(all []Notice) Notice {
 			noUndo++
 		}
 		if m.title != title {
-			title = "Approve # requests?" // only those differ
+			title = "Approve # requests?" // only the titles of requests differ within a batch
 		}
+
 		warned[m.warning]++
 		if m.warning != "" && warned[m.warning] == 1 {
 			warnings = append(warnings, m.warning)
@@ -68,6 +70,7 @@ func merge(all []Notice) Notice {
 			short = append(short, shortNonce(m.request))
 		}
 	}
+
 	n.ID = fmt.Sprint(n.ID, "-and-", len(all)-1)
 	n.Title = strings.Replace(title, "#", fmt.Sprint(len(all)), 1)
 	n.view = n.member.view
@@ -77,6 +80,7 @@ func merge(all []Notice) Notice {
 	case noUndo > 0:
 		n.Title = fmt.Sprintf("%s for %d of them: %s", request.NoBinLabel, noUndo, n.Title)
 	}
+
 	for _, w := range warnings {
 		if warned[w] < len(all) {
 			w = fmt.Sprintf("%s (%d of them).", strings.TrimSuffix(w, "."), warned[w])
@@ -86,6 +90,7 @@ func merge(all []Notice) Notice {
 	if n.isOld {
 		n.Title = "Since " + Time(n.At) + ": " + n.Title
 	}
+
 	if len(all) > maxListed {
 		lines = append(lines, fmt.Sprintf("… and %d more", len(all)-maxListed))
 	}
@@ -102,6 +107,7 @@ func merge(all []Notice) Notice {
 		lines = append(lines, "Approve or decline them: writ approve "+strings.Join(short, " "))
 		n.view = "together/" + strings.Join(nonces, ",")
 	}
+
 	n.Text = strings.Join(append(intros, lines...), "\n")
 	return n
 }
@@ -129,16 +135,18 @@ func (d *delivery) sendOrHold(ctx context.Context, build builder) error {
 	if d.to.Program {
 		return d.send(ctx, build)
 	}
+
 	n, err := build(ctx)
 	switch {
 	case err == nil && (!d.needs(n) || d.held.ids[n.ID]):
 		return nil
 	case err != nil || n.member.batch == "":
-		if err := d.sendHeld(ctx); err != nil { // they came first
+		if err := d.sendHeld(ctx); err != nil { // the held notices came first
 			return err
 		}
 		return d.send(ctx, build)
 	}
+
 	h := &d.held
 	if h.ids == nil {
 		h.ids = make(map[string]bool)
@@ -151,6 +159,7 @@ func (d *delivery) sendOrHold(ctx context.Context, build builder) error {
 		h.order = append(h.order, n.member.batch)
 	}
 	h.ids[n.ID], h.batches[n.member.batch] = true, append(h.batches[n.member.batch], build)
+
 	waiting, stop := context.WithCancel(ctx)
 	quiet := make(chan struct{})
 	h.quiet, h.stop = quiet, stop
@@ -159,6 +168,7 @@ func (d *delivery) sendOrHold(ctx context.Context, build builder) error {
 			close(quiet)
 		}
 	}()
+
 	if len(h.ids) >= maxBatch || d.cfg.Clock.Now().Sub(h.since).Abs() >= batchWait {
 		return d.sendHeld(ctx)
 	}

@@ -207,6 +207,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	if r.StandingOrder != "" {
 		return ofStanding(w, now)
 	}
+
 	if w.waitsInBin() && !r.AtOnce {
 		why := whoAsked(r.Request, r.Cause)
 		n := w.entered(why)
@@ -216,9 +217,11 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		}
 		all = append(all, n)
 	}
+
 	if n := w.delayNotice(now); n != nil {
 		all = append(all, *n)
 	}
+
 	dayBefore := r.Wait.Day.Add(-24 * time.Hour)
 	isLastDay := !now.Before(dayBefore) && now.Before(r.Wait.Day)
 	switch why := w.whyItStays(now); {
@@ -232,6 +235,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		} else if s.WaitsFor == request.NeedApproval {
 			text = "Only if it is approved again, because a key expires before its day."
 		}
+
 		text = w.withBackupNote(text)
 		n := w.reminder(dayBefore, text)
 		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", intro: text, view: "bin"}

@@ -147,10 +147,12 @@ func (d *delivery) sendBursts(ctx context.Context, all []Notice) (others []Notic
 			bursts[key] = append(bursts[key], n)
 		}
 	}
+
 	for _, key := range order {
 		if !isReady(bursts[key], now) {
 			continue
 		}
+
 		var members []builder
 		for _, n := range bursts[key] {
 			members = append(members, func(context.Context) (*Notice, error) { return &n, nil })

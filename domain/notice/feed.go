@@ -91,6 +91,7 @@ func (g *runningFeed) run(ctx context.Context) error {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	defer cancel()
+
 	for _, s := range g.sources {
 		// What may have been lost is sent again.
 		s.items = make(chan Happened, maxEvents)
@@ -100,6 +101,7 @@ func (g *runningFeed) run(ctx context.Context) error {
 		after := s.after
 		parts.Go(func() { g.read(ctx, s, after) })
 	}
+
 	ticks := make(chan struct{})
 	parts.Go(func() {
 		for g.Clock.Wait(ctx, lookEvery) == nil {
@@ -109,6 +111,7 @@ func (g *runningFeed) run(ctx context.Context) error {
 			}
 		}
 	})
+
 	for {
 		var err error
 		select {
@@ -162,6 +165,7 @@ func (g *runningFeed) deliver(ctx context.Context) error {
 		s.markBatched(*s.next, now)
 		s.next = nil
 	}
+
 	if len(batch) > 0 {
 		err := g.To.Target.Send(ctx, batch)
 		if _, refused := errors.AsType[*RefusedError](err); refused {
@@ -170,6 +174,7 @@ func (g *runningFeed) deliver(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		for range batch {
 			g.Observer.NoticeSent(g.To.Name)
 		}
@@ -178,6 +183,7 @@ func (g *runningFeed) deliver(ctx context.Context) error {
 		}
 		g.wake() // there may be more
 	}
+
 	for _, s := range g.sources {
 		s.confirm(now, g.To.Target.Unsure())
 	}

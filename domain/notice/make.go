@@ -21,6 +21,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	if r.OrderStatus().Phase != request.PhaseWaiting || len(r.MaySign) == 0 {
 		return nil
 	}
+
 	m := batchMember{
 		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
 		warning: titleWarning(d.Class, r.Plan), intro: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
@@ -29,9 +30,10 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	if m.noUndo {
 		title = request.NoBinLabel + ": " + title
 	}
+
 	var lines []string
 	for _, warning := range r.Plan.Warnings() {
-		lines = append(lines, strings.TrimPrefix(warning.String(), m.warning+" ")) // which the title has
+		lines = append(lines, strings.TrimPrefix(warning.String(), m.warning+" ")) // the title already has this warning
 	}
 	lines = append(lines, m.intro)
 	if len(r.Plan.Obstacles) > 0 {
@@ -39,6 +41,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	lines = append(lines, r.Plan.AddressWarnings()...)
 	lines = append(lines, r.Plan.PruneWarnings()...)
+
 	if m.inBin = entersBin(r) && d.Target.Guest != nil; m.inBin {
 		lines = append(lines, stayText(r, *d.Target.Guest))
 	}
@@ -46,10 +49,12 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 		lines = append(lines, "It destroys a guest in the recycle bin as soon as it is approved.")
 		m.batch, m.title = m.batch+" at once", "Destroy # guests in the recycle bin now?"
 	}
+
 	if missing := r.Needed - len(r.Approvals); missing > 1 {
 		lines = append(lines, fmt.Sprintf("It needs %d approvals.", missing))
 	}
 	lines = append(lines, fmt.Sprintf("Approve or decline it by %s: writ approve %s", clockTime(r.ExpiresAt), shortNonce(r.Nonce)))
+
 	return &Notice{
 		ID: waitingID(r), Kind: RequestWaiting, At: r.MadeAt,
 		Title: title, Text: strings.Join(lines, "\n"), Details: requestDetails(r, d), Nonce: r.Nonce,
@@ -76,12 +81,14 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 	if h.Class.Benign() {
 		return nil
 	}
+
 	d.Class, d.Target = h.Class, h.Target
 	n := &Notice{
 		ID: "op-" + h.OpID + "-ended", At: h.At, Nonce: h.Nonce, answers: unresolvedID(h.OpID),
 		Details: map[string]string{"op": h.OpID, "request": h.Nonce.Short(), "class": string(h.Class), "target": h.Target.String()},
 		view:    "op/" + string(h.Nonce),
 	}
+
 	switch e := e.(type) {
 	case *op.Succeeded:
 		if d.StandingOrder != "" && d.SetAside == "" && h.Class == op.GuestDestroy { // no other notice names this removal
@@ -96,6 +103,7 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 			}
 			break
 		}
+
 		title := "# " + plural(d) + " were " + d.Intent().About().Outcome
 		n.member = batchMember{batch: "done " + string(h.Class), title: title, view: "ops"}
 	case *op.Failed:
@@ -114,7 +122,7 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 const ProtectionAdvice = "Protect important guests in Proxmox VE: the host then refuses to destroy them, even in a node's shell."
 
 // OfOutside returns the notice of something that was destroyed without an op, or of tasks that were never read. It is nil if
-// people expect the former.
+// people expect the destruction.
 func OfOutside(id op.ID, e journal.Event) *Notice {
 	n := &Notice{ID: "outside-" + id.String(), Kind: Alarm}
 	switch e := e.(type) {
@@ -122,6 +130,7 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		if e.Expected {
 			return nil
 		}
+
 		n.At = e.At
 		n.Title = Plain(e.String())
 		n.Text = "It is on record. Check whether it was meant to go."
@@ -136,6 +145,7 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		if len(e.Missed) == 0 {
 			return nil
 		}
+
 		n.At = e.At
 		n.Title = "Some tasks of Proxmox VE were never read"
 		n.Text = Plain(outside.Missed(e.Missed))

@@ -18,6 +18,7 @@ func Continue(ctx context.Context, source, target eventstore.Store, clock journa
 	if err != nil {
 		return err
 	}
+
 	type checkpoint struct {
 		handled Handled
 		last    eventstore.Recorded // the last event that the recipient has got; none if it has no stream
@@ -37,6 +38,7 @@ func Continue(ctx context.Context, source, target eventstore.Store, clock journa
 	if len(checkpoints) == 0 {
 		return nil
 	}
+
 	for e, err := range source.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
 		if err != nil {
 			return err
@@ -47,6 +49,7 @@ func Continue(ctx context.Context, source, target eventstore.Store, clock journa
 			}
 		}
 	}
+
 	for _, stream := range slices.Sorted(maps.Keys(checkpoints)) {
 		p, after := checkpoints[stream], eventstore.Cursor{}
 		if p.last.Stream != "" {
@@ -58,6 +61,7 @@ func Continue(ctx context.Context, source, target eventstore.Store, clock journa
 				break
 			}
 		}
+
 		j := journal.New(source, clock, progressOf(p.handled.Recipient))
 		if err := saveProgress(ctx, j, clock, after, Handled{Recipient: p.handled.Recipient}); err != nil {
 			return err

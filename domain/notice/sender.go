@@ -168,16 +168,19 @@ func (d *delivery) run(ctx context.Context, finishing <-chan struct{}) error {
 	if err := d.resume(ctx); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	items := make(chan item)
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	defer cancel()
+
 	ended := make(chan error, 1)
 	reading, cancelReads := context.WithCancel(ctx)
 	defer cancelReads()
 	parts.Go(func() { ended <- d.follow(reading, items) })
 	parts.Go(func() { d.pollState(reading, items) })
+
 	for {
 		select {
 		case i := <-items:
@@ -326,12 +329,14 @@ func (d *delivery) handleState(ctx context.Context, all []Notice) error {
 func (d *delivery) send(ctx context.Context, makers ...builder) error {
 	began := d.cfg.Clock.Now()
 	defer d.cfg.Observer.NoticeWaits(d.to.Name, time.Time{})
+
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		wait := pause
 		all, err := d.build(ctx, makers)
 		if err == nil && len(all) == 0 {
 			return nil
 		}
+
 		if err == nil {
 			n := merge(all)
 			err = d.to.Send(ctx, n, d.cfg.Page)
@@ -343,6 +348,7 @@ func (d *delivery) send(ctx context.Context, makers ...builder) error {
 				old = old && now.Sub(began) >= maxRetryWait
 				wait = max(firstPause, min(later.Wait, giveUpAfter))
 			}
+
 			switch {
 			case err == nil:
 				d.cfg.Observer.NoticeSent(d.to.Name)
@@ -356,6 +362,7 @@ func (d *delivery) send(ctx context.Context, makers ...builder) error {
 				return d.recordHandled(ctx, all, op.Because(text.Shorten(err.Error(), 300)))
 			}
 		}
+
 		d.cfg.Observer.NoticeWaits(d.to.Name, began)
 		d.cfg.Log.Warn("can't send a notice, trying again", "recipient", d.to.Name, "err", err)
 		if err := d.cfg.Clock.Wait(ctx, wait); err != nil {

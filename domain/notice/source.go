@@ -83,10 +83,12 @@ func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventsto
 				g.Log.Warn("can't read events for a collector, trying again", "recipient", g.To.Name, "err", err)
 				break
 			}
+
 			if !s.failingSince.IsZero() {
 				s.failingSince = time.Time{}
 				g.Observer.NoticeWaits(g.To.Name, s.failingSince)
 			}
+
 			// If the collector is too slow, the channel fills, and later events get old before they are read. The source is then
 			// followed again, which reports when it has caught up again.
 			caughtUp = caughtUp || h.CaughtUp
@@ -98,11 +100,13 @@ func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventsto
 			case <-ctx.Done():
 				return
 			}
+
 			after, pause = &h.At, firstPause
 			if behind {
 				break
 			}
 		}
+
 		if behind {
 			continue // without a pause, because the other sources wait for this one; the full channel sets the pace
 		}

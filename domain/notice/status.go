@@ -19,6 +19,7 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 	if n.Nonce == "" || d.cfg.Status == nil {
 		return n, true
 	}
+
 	s, err := d.cfg.Status(ctx, request.Caller{ReadsAll: true}, n.Nonce)
 	if n.cause != "" && (err != nil || s.Outcome != request.OutcomeFailed) {
 		n.Text = n.cause // a reader who is asked to order it again believes that the target is safe
@@ -26,6 +27,7 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 	if err != nil {
 		return n, true // one damaged order must not hold back the alarms behind it
 	}
+
 	n.Status = &s
 	switch {
 	case n.ofWait && (s.GuestKept() || s.ReplacedBy != ""):
@@ -71,6 +73,7 @@ func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 	w := waitingTarget{r, d.Target, nameOf(d)}
 	w.Wait = &request.Wait{At: at, Day: r.RunsAt} //nolint:forbidigo // the status of a stranded order has no day
 	w.Status = &request.Status{Phase: request.PhaseStranded, Guest: bin.StateStranded}
+
 	var n *Notice
 	switch e := e.(type) {
 	case *bin.Kept:
@@ -92,6 +95,7 @@ func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 	default:
 		return nil
 	}
+
 	if n = cmp.Or(n, w.delayNotice(at)); n != nil {
 		n.ofWait = false
 	}

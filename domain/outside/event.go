@@ -193,7 +193,7 @@ type Page struct {
 // maxRead limits how many events a page is made of.
 const maxRead = 500
 
-// List returns the reports before a revision; 0: the newest ones.
+// List returns the reports before a revision, or the newest reports if the revision is 0.
 func List(ctx context.Context, from eventstore.Reader, before eventstore.Revision) (p Page, err error) {
 	if before == 0 {
 		head, err := from.Head(ctx, Stream)
@@ -205,6 +205,7 @@ func List(ctx context.Context, from eventstore.Reader, before eventstore.Revisio
 		}
 		before = head.Revision + 1
 	}
+
 	p.Next = before - min(before, maxRead)
 	for rec, err := range from.ReadStream(ctx, Stream, p.Next) {
 		if err != nil {
@@ -213,6 +214,7 @@ func List(ctx context.Context, from eventstore.Reader, before eventstore.Revisio
 		if rec.Revision >= before {
 			break
 		}
+
 		if p.Oldest.IsZero() {
 			p.Oldest = rec.RecordedAt
 		}
@@ -224,6 +226,7 @@ func List(ctx context.Context, from eventstore.Reader, before eventstore.Revisio
 			p.Reports = append(p.Reports, Report{Destroyed: e, Revision: rec.Revision})
 		}
 	}
+
 	slices.Reverse(p.Reports)
 	return p, nil
 }

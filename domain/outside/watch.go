@@ -148,10 +148,12 @@ func (w *Watcher) poll(ctx context.Context) error {
 	if err := w.resume(ctx); err != nil {
 		return err
 	}
+
 	maps.DeleteFunc(w.marks, func(node string, _ Mark) bool {
 		_, member := on[node]
 		return !member
 	})
+
 	var failed []error
 	var read []newTasks
 	for node, isOn := range on {
@@ -168,9 +170,11 @@ func (w *Watcher) poll(ctx context.Context) error {
 		}
 		read = append(read, r)
 	}
+
 	unjudged := w.checkTasks(ctx, read)
 	// The guests come last: a guest that is missing here and was destroyed by a task above is already off the list.
 	failed = append(failed, unjudged, w.compareGuests(ctx))
+
 	// If some tasks were reported and others couldn't be, the next look needs the memory of the reports. It ends when the
 	// progress is recorded.
 	if w.needsSave && unjudged == nil {
@@ -184,14 +188,17 @@ func (w *Watcher) resume(ctx context.Context) error {
 	if w.marks != nil {
 		return nil
 	}
+
 	s, err := w.journal.Read(ctx)
 	if err != nil {
 		return err
 	}
+
 	w.marks, w.guests = make(map[string]Mark), make(map[int]*listedGuest)
 	if s.read == nil {
 		return nil
 	}
+
 	maps.Copy(w.marks, s.read.Nodes)
 	for node, types := range s.read.Guests {
 		for typ, vmids := range types {
@@ -222,11 +229,13 @@ func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
 		all = append(all, r.List...)
 	}
 	slices.SortStableFunc(all, func(a, b Task) int { return a.Ended.Compare(b.Ended) })
+
 	for _, t := range all {
 		if err := w.checkTask(ctx, t); err != nil {
 			return err
 		}
 	}
+
 	now := w.cfg.Clock.Now().UTC()
 	for _, r := range read {
 		if r.Forgot {
@@ -236,6 +245,7 @@ func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
 			}
 			w.missed = append(w.missed, gap)
 		}
+
 		if r.Last.Ended.IsZero() {
 			r.Last.Ended = now
 		}
@@ -292,6 +302,7 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	now := w.cfg.Clock.Now().UTC()
 	for _, g := range list {
 		before := w.guests[g.VMID]
@@ -302,6 +313,7 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			before = &listedGuest{first: now}
 			w.guests[g.VMID] = before
 		}
+
 		if g.Name == "" {
 			g.Name = before.Name // the list omits names for some seconds
 		}
@@ -310,6 +322,7 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 		before.missedPolls = 0
 		before.mayBeGone = false
 	}
+
 	lookups := 0
 	for vmid, g := range w.guests {
 		if g.last.Equal(now) {
@@ -319,10 +332,12 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			delete(w.guests, vmid)
 			continue
 		}
+
 		g.missedPolls++
 		if g.missedPolls < missingFor || lookups == maxLookups {
 			continue
 		}
+
 		lookups++
 		taken, err := w.cfg.Host.IsVMIDTaken(ctx, vmid)
 		if err != nil {
@@ -345,10 +360,12 @@ func (w *Watcher) report(ctx context.Context, t Task, name string) error {
 	if ordered, err := w.cfg.Ordered(ctx, t); err != nil || ordered {
 		return err
 	}
+
 	e := &Destroyed{
 		Header: w.header(), Target: t.Target, Name: name, User: t.User, UPID: t.UPID, Time: t.Ended, Replaced: t.Restores, Failed: t.Failed,
 		Expected: slices.Contains(w.cfg.Expected, t.User),
 	}
+
 	fresh := false
 	_, err := w.journal.Update(ctx, func(s state) (journal.Event, error) {
 		fresh = e.UPID == "" || !slices.Contains(s.reported, e.UPID)
@@ -360,6 +377,7 @@ func (w *Watcher) report(ctx context.Context, t Task, name string) error {
 	if err != nil || !fresh {
 		return err
 	}
+
 	w.reports++
 	w.needsSave = w.needsSave || w.reports >= maxReports
 	if !e.Expected {
@@ -381,13 +399,16 @@ func (w *Watcher) save(ctx context.Context) error {
 		}
 		e.Guests[g.Node][g.Type] = append(e.Guests[g.Node][g.Type], vmid)
 	}
+
 	_, err := w.journal.Update(ctx, func(state) (journal.Event, error) { return e, nil })
 	if err != nil {
 		return err
 	}
+
 	if len(w.missed) > 0 {
 		journal.Alarm(w.cfg.Log, "some tasks of the host were never read", "detail", Missed(w.missed))
 	}
+
 	w.missed = nil
 	w.reports = 0
 	w.needsSave = false

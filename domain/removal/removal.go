@@ -46,12 +46,14 @@ func Load(ctx context.Context, store eventstore.Reader, n op.Nonce) ([]Failure, 
 		if err != nil {
 			continue
 		}
+
 		if l, ok := event.(*op.Launching); ok && RemovesVolumes(l.Class) {
 			all, open = append(all, announced(n, l)), true
 		}
 		if !open {
 			continue
 		}
+
 		last := &all[len(all)-1]
 		last.At = op.HeaderOf(event).At
 		switch e := event.(type) {

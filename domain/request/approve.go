@@ -29,6 +29,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	if len(s.Batch) > maxBatchBytes {
 		return Request{}, refused(reasonMalformed, "batch", "%d bytes, at most %d are allowed", len(s.Batch), maxBatchBytes)
 	}
+
 	epoch, err := d.acceptingEpoch()
 	if err != nil {
 		return Request{}, err
@@ -38,6 +39,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	if err != nil {
 		return Request{}, err
 	}
+
 	h, err := d.update(ctx, n, func(h History) (Event, error) {
 		now, err := d.acceptingEpoch()
 		if err != nil {
@@ -45,10 +47,11 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 		}
 		epoch = now
 		if closed.State != StateOpen {
-			h.State, h.End = closed.State, closed.End // which may not be recorded yet
+			h.State, h.End = closed.State, closed.End // this end may not be recorded yet
 		}
 		return d.approve(ctx, epoch, h, by, s)
 	})
+
 	switch {
 	case err != nil:
 	case h.hasWait():
@@ -60,6 +63,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	if err != nil {
 		return Request{}, err
 	}
+
 	r := d.show(ctx, h)
 	if isStop(h.Order) && r.OrderStatus().Outcome == OutcomeCanceled { // the approver must not believe that its removal goes on
 		return Request{}, refused(reasonNotOpen, "", "the request has ended: %s", r.Why)
@@ -73,6 +77,7 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 		return nil, refused(reasonNotOpen, "", "the guest was removed under a standing order, so this takes no approval. "+
 			"To keep the guest, run writ keep")
 	}
+
 	if known := h.approvedWith(s.Key); known != nil {
 		if bytes.Equal(known.Signature, s.Signature) {
 			return nil, nil
@@ -83,6 +88,7 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 		_, err := d.verifyApproval(ctx, h, s)
 		return nil, err
 	}
+
 	if h.State != StateOpen {
 		return nil, h.notOpen()
 	}
@@ -92,6 +98,7 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 	if err := d.canStillRun(ctx, h); err != nil {
 		return nil, err
 	}
+
 	approved, err := d.verifyApproval(ctx, h, s)
 	if err != nil {
 		return nil, err
@@ -141,6 +148,7 @@ func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*App
 	if err != nil {
 		return nil, err
 	}
+
 	count, err := h.count(d.cfg.Clock.Now(), p, signedop.GivenSignature{KeyID: s.Key, Signature: s.Signature, Batch: s.Batch})
 	var bad *signedop.MalformedError
 	switch {
@@ -153,6 +161,7 @@ func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*App
 	case err != nil:
 		return nil, err
 	}
+
 	worth := count.Signatures[len(count.Signatures)-1]
 	if worth.Fault == gate.NotAHolder {
 		return nil, refused(string(worth.Fault), "signature", "%[1]s does not hold the role %[2]s. "+
@@ -162,6 +171,7 @@ func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*App
 	if worth.Fault != "" {
 		return nil, refused(string(worth.Fault), "signature", "%s", worth.Why)
 	}
+
 	return &Approved{
 		Person: worth.Person, Key: s.Key, OffWeb: worth.OffWeb,
 		Signature: s.Signature, Batch: s.Batch, PolicySerial: p.Serial(),

@@ -36,6 +36,7 @@ func roleWithoutUndo(roles map[string]gate.Role, like string) string {
 	for i := 2; len(roles[name].Holders) > 0; i++ {
 		name = stem + "-now-" + strconv.Itoa(i)
 	}
+
 	lines := []string{
 		"  " + name + ":",
 		"    holders: " + yamlList(r.Holders),
@@ -51,6 +52,7 @@ func roleWithoutUndo(roles map[string]gate.Role, like string) string {
 	if r.OffWeb > 0 {
 		lines = append(lines, "    off_web: "+strconv.Itoa(r.OffWeb))
 	}
+
 	lines = append(lines, "    allow:")
 	for _, rule := range r.Allow {
 		if rule.Undo == "" || !slices.Contains(rule.Classes, op.GuestDestroy) {

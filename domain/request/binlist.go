@@ -98,6 +98,7 @@ func (d *Desk) listBin(
 	if err != nil {
 		return nil, 0, unavailable("the guests that wait can't be listed yet: %v", err)
 	}
+
 	for _, stream := range streams {
 		var h History
 		g, err := bin.Load(ctx, d.cfg.Store, stream)
@@ -116,6 +117,7 @@ func (d *Desk) listBin(
 		case h.State == "" || !by.mayRead(h):
 			continue
 		}
+
 		r := Recycled{
 			Request: d.showWith(ctx, h, &g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
 			RemovedBy: g.RemovedBy,
@@ -127,6 +129,7 @@ func (d *Desk) listBin(
 		r.measure()
 		all = append(all, r)
 	}
+
 	slices.SortFunc(all, func(a, b Recycled) int {
 		return cmp.Or(a.Wait.Day.Compare(b.Wait.Day), cmp.Compare(a.Guest.VMID, b.Guest.VMID))
 	})

@@ -50,6 +50,7 @@ func (d *Desk) updateCache(h History) {
 	if d.cache == nil {
 		return
 	}
+
 	n := h.Made.Nonce
 	entry := d.cache[n]
 	if entry == nil {
@@ -62,6 +63,7 @@ func (d *Desk) updateCache(h History) {
 	if h.events() < entry.events {
 		return // another call has read more
 	}
+
 	if entry.events == 0 { // it was reserved before the request was made
 		made := newCacheEntry(h)
 		entry.waits = made.waits
@@ -70,6 +72,7 @@ func (d *Desk) updateCache(h History) {
 		entry.owner = made.owner
 		entry.standingOrder = made.standingOrder
 	}
+
 	entry.events = h.events()
 	if entry.submitAt.IsZero() {
 		entry.submitAt = h.Order.NotBefore

@@ -158,9 +158,11 @@ func NewDesk(cfg Config) (*Desk, error) {
 		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",
 			cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
 	}
+
 	cfg.PerCaller = cmp.Or(cfg.PerCaller, 100)
 	cfg.InAll = cmp.Or(cfg.InAll, 10_000)
 	cfg.WaitingPerCaller = cmp.Or(cfg.WaitingPerCaller, 1000)
+
 	d := &Desk{
 		cfg:           cfg,
 		hostSlots:     make(chan struct{}, maxHostReads),

@@ -31,11 +31,13 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if by.Name == bin.ByRestore && undo == 0 {
 		return w, refused(reasonNotNow, "", "no rule of the policy puts this guest into the recycle bin (undo)")
 	}
+
 	seen.Protection = seen.Protection && !bin.AdoptsMarks(by.Name, seen)
 	waits := undo > 0 || (spec.In > 0 && canWait(in))
 	if !waits && in.Class != op.GuestDestroy {
 		return w, nil
 	}
+
 	g, err := d.keeper.Load(ctx, bin.StreamOf(in.Target))
 	if err != nil {
 		return w, err
@@ -47,6 +49,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if spec.SetAside != "" && (spec.SetAside != w.setAside || !w.marked) {
 		return w, refused(reasonNotNow, "set_aside", "%s has left the recycle bin meanwhile: see writ bin ls", in.Target)
 	}
+
 	w.atOnce = !waits && w.marked
 	if !waits && !w.atOnce {
 		return draftWait{}, nil
@@ -54,6 +57,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if err := d.mayReplace(ctx, by, g, w.atOnce); err != nil {
 		return w, err
 	}
+
 	w.drafted = &Drafted{Kept: spec.Kept, Draft: bin.Draft{
 		ByTool: by.Tool, Terms: terms, Identity: bin.IdentityOf(seen), Config: seen.Config.Fingerprint, Autostart: seen.Config.Autostart,
 	}}
@@ -71,9 +75,11 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 		return w, refused(reasonMalformed, "strict",
 			"the guest's configuration changes when it is put into the recycle bin: leave this out")
 	}
+
 	if err := d.fitsBin(ctx, spec, seen, w.marked, terms.Backup); err != nil {
 		return w, err
 	}
+
 	// The day isn't moved into working hours: people are notified a day before, and the policy says exactly how long it takes.
 	repeatsRemoval := by.Tool && (spec.Kept || bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil)
 	if since, ok := d.keeper.Continues(g, seen); ok && w.marked {
@@ -82,6 +88,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	} else if !w.marked && (by.Agent || repeatsRemoval) {
 		undo += firstApprovalTimeout // so that its document doesn't expire too early
 	}
+
 	w.wait = max(spec.In, undo)
 	if w.setAside == "" {
 		w.setAside = op.NonceOf(d.cfg.Random())
@@ -120,6 +127,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 		if err != nil {
 			return refusedOrUnavailable(err)
 		}
+
 		seen.Config.Pending = fresh.Config.Pending
 		if spec.after != "" {
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
@@ -129,6 +137,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
 		}
 	}
+
 	why = append(why, host.LeavesHAResource(spec.Intent, seen)...)
 	if lacks := seen.Config.NotBackedUp; backup != gate.BackupNone && len(lacks) > 0 {
 		why = append(why, op.Obstaclef("", "the policy demands a backup of all its disks (backup: %s), and no backup will hold %s: "+
@@ -137,6 +146,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 	if len(why) == 0 {
 		return nil
 	}
+
 	name := cmp.Or(seen.Name, fmt.Sprintf("%s %d", guest.Type, guest.VMID))
 	return refused(reasonNotNow, "", "%s can't be put into the recycle bin: %s", name, why)
 }

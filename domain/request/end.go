@@ -18,15 +18,17 @@ import (
 // The record of its op alone decides how a request ends: the op has begun, its nonce is void, or the document
 // has expired with neither. So every instance records the same end, even after a crash.
 
-// endFor returns the end that an op's record demands; nil: none yet.
+// endFor returns the event that ends a request according to its op's record, or nil if the request stays open.
 func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 	if o.State == op.Absent {
 		return nil
 	}
+
 	head := d.header(h, h.Made.Nonce, epoch)
 	if h.retries(o) && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return nil
 	}
+
 	voided := o.State == op.StateVoided
 	voidedInTime := voided && o.Since.Before(h.Order.ExpiresAt)
 	keptInBin := voided && h.inBin() && bin.IsCaller(o.Voided.VoidedBy)
@@ -119,12 +121,14 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 		if h.State != StateOpen {
 			return nil, nil
 		}
+
 		if o, end, err = d.voidIfRuledOut(ctx, epoch, h); err != nil {
 			return nil, err
 		}
 		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) {
 			return nil, nil
 		}
+
 		isKeep := h.hasWait() && bin.VoidedByKeep(&o)
 		if end != nil && (h.inBin() || isKeep) {
 			// It enters the stream before it can end: an older version's request may have left marks, and a void may be a keep.
@@ -136,6 +140,7 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 		}
 		return end, nil
 	})
+
 	if err == nil && end != nil && h.State == StateOpen {
 		if !listed {
 			d.markDirty(n)
@@ -207,6 +212,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if h.State != StateOpen || len(h.Approvals) == 0 || d.cfg.Clock.Now().Before(h.Order.NotBefore) {
 		return h, nil
 	}
+
 	p, err := d.policy(ctx)
 	if err != nil {
 		return h, err
@@ -215,10 +221,11 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if err != nil {
 		return h, err
 	}
-	if !count.Enough || h.Order.Class.About().SubmittedByCaller { // which only RunCall submits
+	if !count.Enough || h.Order.Class.About().SubmittedByCaller { // only RunCall submits such a class
 		d.markTooFewApprovals(h, p.Serial())
 		return h, nil
 	}
+
 	// Only an interrupted op is tried again. After any other failure people have to ask for a new one, even if it
 	// had no effect.
 	h, o, err := d.endIfDue(ctx, epoch, n)
@@ -228,6 +235,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if interrupted(o) && d.cfg.Clock.Now().Before(retryAt(o)) {
 		return h, nil
 	}
+
 	if awaits, err := d.awaitsShutdown(ctx, h); awaits || err != nil {
 		d.deferSubmit(n, d.cfg.Clock.Now().Add(shutdownPollInterval))
 		d.setProblem(n, op.Because(waitsForShutdown))
@@ -236,6 +244,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if held, err := d.holdForGuest(ctx, h, o); held {
 		return h, err
 	}
+
 	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
 		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
@@ -246,6 +255,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 			return h, nil
 		}
 	}
+
 	a, err := d.runOp(ctx, h)
 	switch {
 	case err != nil:
@@ -254,6 +264,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		d.hold(ctx, h, o, op.Becausef("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
 		return h, nil
 	}
+
 	d.setProblem(n, op.Obstacle{}) // from now on, the op's record shows any problem
 	if h.Order.Expect.Run != nil {
 		d.recheckAll() // other requests may be for the same run
@@ -302,6 +313,7 @@ func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
 	if err != nil {
 		return err
 	}
+
 	h, _, err := d.endIfDue(ctx, epoch, n) // the op may have failed only a moment ago
 	switch {
 	case err != nil:
@@ -313,10 +325,12 @@ func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
 	case !d.cfg.Clock.Now().Before(h.Order.ExpiresAt):
 		return refused(reasonNotOpen, "", "the request has expired: make a new one")
 	}
+
 	raw, err := h.Envelope()
 	if err != nil {
 		return err
 	}
+
 	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: by.Name})
 	switch a.Outcome { //nolint:exhaustive // the others are in the op's record
 	case job.QueueFull, job.Unavailable, job.Corrupt:

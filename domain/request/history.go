@@ -58,6 +58,7 @@ func (h History) Apply(e Event) (History, error) {
 	case at.At.Before(h.newest()):
 		return h, fmt.Errorf("its time %s is earlier than that of the previous event", at.At.Format(time.RFC3339Nano))
 	}
+
 	switch e := e.(type) {
 	case *Made:
 		return h.begin(made)
@@ -84,6 +85,7 @@ func (h History) Apply(e Event) (History, error) {
 		}
 		h.State = StateExpired
 	}
+
 	h.End = e
 	return h, nil
 }
@@ -93,6 +95,7 @@ func (h History) begin(e *Made) (History, error) {
 	if err != nil {
 		return h, err
 	}
+
 	digest, planErr := e.Plan.Digest()
 	// A document for the recycle bin expects no plan.
 	expectsOtherPlan := doc.SetAside == "" && doc.Expect.Plan != digest.String()
@@ -108,6 +111,7 @@ func (h History) begin(e *Made) (History, error) {
 	case planErr != nil || expectsOtherPlan:
 		return h, errors.New("the document expects another plan")
 	}
+
 	h.State = StateOpen
 	h.Made = e
 	h.Order = doc

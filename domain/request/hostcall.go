@@ -26,6 +26,7 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	if err != nil {
 		return err
 	}
+
 	h, _, err := d.endIfDue(ctx, epoch, n)
 	switch {
 	case err != nil:
@@ -35,11 +36,13 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	case h.State != StateOpen:
 		return h.notOpen()
 	}
+
 	if c, _ := in.Params.ParseCall(); c.Topic == class.Unprotection && in.Target.Guest != nil {
 		if err := d.CheckFences(ctx, in.Target.Guest.VMID); err != nil {
 			return err
 		}
 	}
+
 	raw, err := h.Envelope()
 	if err != nil {
 		return err
@@ -56,6 +59,7 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 		}
 		return refused(string(a.Reason), "", "%s", a.Detail)
 	}
+
 	d.markDirty(n) // Reconcile records its end
 	return nil
 }

@@ -125,6 +125,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 	if a.Outcome != job.Voided && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
 		return a
 	}
+
 	h, err := Load(ctx, d.cfg.Store, n)
 	if err == nil && a.Outcome == job.Voided && h.Order.After != "" {
 		if stop := d.voidForCaller(ctx, h.Order.After, by, reason); stop.Outcome == job.Unavailable {
@@ -132,10 +133,12 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 			return stop
 		}
 	}
+
 	withoutWait := err == nil && (h.State == "" || !h.hasWait())
 	if isCorrupt(err) || withoutWait {
 		return a
 	}
+
 	if err == nil {
 		err = d.keepAfterVoid(ctx, h, by, reason)
 	}
@@ -147,6 +150,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 	case final:
 		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept: " + err.Error()}
 	}
+
 	detail := "it can't run, but its guest isn't kept yet: " + err.Error()
 	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: detail, Lasting: refusal.IsLasting(err)}
 }
@@ -196,6 +200,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 	if err := d.confirmOpen(ctx); err != nil {
 		return err
 	}
+
 	h, err := d.load(ctx, h.Made.Nonce) // an approval may have arrived
 	if err != nil {
 		return err
@@ -208,6 +213,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 	if err != nil {
 		return err
 	}
+
 	keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.asRequested())
 	switch {
 	case err != nil:
@@ -220,6 +226,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 		return refused(reasonNotOpen, "", "this request can't run any more, but %s still waits, for request %s: "+
 			"to keep it, withdraw that one, or run writ keep", g.Name(), g.Request.Short())
 	}
+
 	return refused(reasonNotOpen, "", "this request can't run any more, but no keep of its guest is on record, so other requests "+
 		"for the guest can still run: see writ requests")
 }

@@ -43,6 +43,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 	if err := d.initTermBriefly(ctx, epoch); err != nil {
 		return Request{}, err
 	}
+
 	n := spec.Nonce
 	if n == "" {
 		n = op.NonceOf(d.cfg.Random())
@@ -52,10 +53,12 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		}
 		return d.showIfSameCall(ctx, h, spec)
 	}
+
 	// A removal that follows a stop goes into the recycle bin. That stop may have taken the last place for other requests.
 	if err := d.reserveQuota(n, by, spec.In > 0 || spec.after != "", d.cfg.Clock.Now()); err != nil {
 		return Request{}, err
 	}
+
 	var made, stop *Made
 	if spec.ShutDown {
 		made, stop, err = d.buildWithShutdown(ctx, epoch, n, by, spec)
@@ -70,6 +73,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		d.releaseQuota(n)
 		return Request{}, err
 	}
+
 	record := d.record
 	if spec.AtGateway {
 		record = d.recordCall
@@ -81,6 +85,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		}
 		return Request{}, err
 	}
+
 	// The shutdown comes second. Without it, the other op can't run and is withdrawn; on its own, it would stop a guest that
 	// is never removed.
 	if stop != nil && h.Order.After != stop.Nonce { // another call with this nonce was faster, and has its own shutdown
@@ -90,6 +95,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 			return Request{}, err
 		}
 	}
+
 	if h.hasWait() {
 		d.advanceFor(host.HandOn(ctx, spec.look), epoch, h)
 		if now, err := d.load(ctx, n); err == nil {

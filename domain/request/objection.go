@@ -34,6 +34,7 @@ func (in *Streams) Decline() *No {
 	if void == nil || !bin.IsCaller(void.VoidedBy) || in.IsRequester(void.VoidedBy) {
 		return nil
 	}
+
 	no := &No{By: void.VoidedBy, At: void.At, Reason: void.Reason}
 	switch doc, found := in.document(); {
 	case found:
@@ -46,6 +47,7 @@ func (in *Streams) Decline() *No {
 	default:
 		return nil // the void of a file that was never submitted doesn't say what it ordered
 	}
+
 	if h := in.Request; h.Made != nil {
 		no.requestedAt, no.notBefore = h.Made.At, h.Order.NotBefore
 		if h.Order.AtOnce {

@@ -77,9 +77,11 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	if known && began.Before(last.until) {
 		return last.shownAt(began)
 	}
+
 	look, done := d.joinReview(ctx, r)
 	defer done()
 	found := d.findObstacles(look, r.Document, r.Plan)
+
 	if r.Wait == nil {
 		found = found.Without(op.FieldAddress, op.FieldLeftover, host.FieldUnread) // the bare host would do the same
 	}
@@ -96,9 +98,11 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	if r.GuestInBin && r.SetAside == "" {
 		found = KeepFirst(found, r.Plan.Target)
 	}
+
 	if ctx.Err() != nil {
 		return found // canceled by the reader, so it says nothing about the host
 	}
+
 	ended := d.cfg.Clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,6 +118,7 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	if err != nil {
 		return nil // impossible: the history was checked
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	select { // the keeper's surveys have their own limit, so that a storage that hangs doesn't block people
@@ -123,6 +128,7 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 		return op.Obstacles{op.Obstaclef(fieldUnchecked,
 			"the target can't be read: the service is busy with other looks at the host; try again")}
 	}
+
 	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
 		return op.Obstacles{op.Obstaclef(fieldUnchecked, "the target can't be read: %v", err)}
@@ -130,6 +136,7 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 	if len(found) > 0 && areUsersOnlySuspected(seen) {
 		return op.Obstacles{op.Obstaclef(fieldUnchecked, "a storage can't be read, so it is unclear whether another guest uses the same disks")}
 	}
+
 	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
 		found = found.Without(op.FieldClones)
 	}

@@ -8,10 +8,12 @@ func (d *Desk) ListOpen(ctx context.Context) ([]Request, error) {
 	if _, err := d.policy(ctx); err != nil {
 		return nil, err
 	}
+
 	nonces, err := d.cfg.Requests.Open(ctx)
 	if err != nil {
 		return nil, unavailable("the open requests can't be listed: %v", err)
 	}
+
 	var all []Request
 	for _, n := range nonces {
 		h, err := Load(ctx, d.cfg.Store, n)

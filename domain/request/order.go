@@ -67,12 +67,14 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 	target := h.Order.Target
 	canBeRuledOut := h.hasWait() || bin.CanBeBarred(h.Order)
 	if target.Owner() == 0 || !canBeRuledOut {
-		return nil, nil //nolint:nilnil // it isn't
+		return nil, nil //nolint:nilnil // the request isn't obsolete
 	}
+
 	streams := []string{bin.StreamOf(target)}
 	if target.Guest == nil {
 		streams = append(streams, bin.GuestStream(target.Owner()))
 	}
+
 	for i, stream := range streams {
 		g, err := d.keeper.Load(ctx, stream)
 		if err != nil {
@@ -84,6 +86,7 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 		if g.Request == h.Made.Nonce {
 			continue // if it was kept since, it is void already
 		}
+
 		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
 		if err == nil && h.isStanding() {
 			keeps, err = d.withoutLifted(ctx, h, keeps)
@@ -94,11 +97,12 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 		if k := bin.Covering(keeps, bin.IdentityIn(h.Order)); k != nil {
 			return &obsolete{bin.ByBin, fmt.Sprintf("%s was kept after this was requested: %s", g.Name(), k.Reason)}, nil
 		}
+
 		if no, err := d.whyHeld(ctx, h, g); no != nil || err != nil {
 			return no, err
 		}
 	}
-	return nil, nil //nolint:nilnil // it isn't
+	return nil, nil //nolint:nilnil // the request isn't obsolete
 }
 
 // whyHeld returns why a wait that began after a request rules it out; nil if it doesn't. A request with a wait of its own may be
@@ -165,6 +169,7 @@ func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Gu
 			d.keeper.Track(g.Stream)
 			return g, nil
 		}
+
 		draft, err := d.loadDraft(ctx, h)
 		if err != nil {
 			return g, err
@@ -176,6 +181,7 @@ func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Gu
 		case !ready || err != nil:
 			return g, err
 		}
+
 		next, err := d.keeper.Assign(ctx, epoch, g, h.Made.Nonce, h.asOrder(draft))
 		if errors.Is(err, bin.ErrOutdated) {
 			continue
@@ -192,12 +198,14 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 	if g.State == bin.StateDestroying || g.State == bin.StateLeaving {
 		return false, nil
 	}
+
 	if h.needsApproval(draft, g) {
 		// An older version may have marked its guest all the same, and only the guest's stream removes marks.
 		if stay, err := d.keeper.LoadStay(ctx, h.Order); err != nil || stay.SetAside == nil || g.State.Active() {
 			return false, err
 		}
 	}
+
 	if g.State.Active() {
 		// A keep begins with the void of the guest's order. Another order must not take its place before the keep is on record.
 		current, err := d.loadOp(ctx, g.Request)
@@ -208,10 +216,12 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 			return false, errKeepPending
 		}
 	}
+
 	// The stream is read again here. If it has changed, the append fails.
 	if no, err := d.whyObsolete(ctx, h); no != nil || err != nil {
 		return false, err
 	}
+
 	o, err := d.loadOp(ctx, h.Made.Nonce)
 	switch {
 	case err != nil:
@@ -227,6 +237,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 	case o.State != op.Absent:
 		return false, nil
 	}
+
 	p, err := d.policy(ctx)
 	if err != nil {
 		return false, err
@@ -244,10 +255,12 @@ func (h History) asOrder(draft *Drafted) bin.Order {
 	if draft != nil {
 		o.Draft = draft.Draft
 	}
+
 	doc := h.Order
 	if o.Identity.Type == "" {
-		o.Identity = bin.IdentityIn(doc) // which lacks the addresses of a virtual machine
+		o.Identity = bin.IdentityIn(doc) // this identity lacks the addresses of a virtual machine
 	}
+
 	o.Document = h.Made.DocumentSHA256
 	o.Class = doc.Class
 	o.Target = doc.Target

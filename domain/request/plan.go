@@ -68,6 +68,7 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 	if size() <= maxPlanBytes {
 		return p, nil
 	}
+
 	all := len(p.Remains)
 	// Approvers look for the newest backups, so the oldest go first.
 	isWarning := func(i op.PlanItem) bool { return i.Kind == op.PlanActiveJob || i.Kind == op.PlanAddress }
@@ -75,6 +76,7 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 	rest := slices.DeleteFunc(slices.Clone(p.Remains), isWarning)
 	slices.SortStableFunc(rest, func(a, b op.PlanItem) int { return cmp.Compare(b.Time, a.Time) })
 	p.Remains = slices.Concat(warnings, rest) // warnings are dropped last
+
 	p.Unknown = append(slices.Clone(p.Unknown), op.PlanGap{})
 	for size() > maxPlanBytes {
 		if len(p.Remains) == 0 {

@@ -51,11 +51,13 @@ func (d *Desk) approvedSince(ctx context.Context, h History, g bin.Guest, p *gat
 	if count, err := h.count(now, p); err != nil || !count.Enough {
 		return time.Time{}, err
 	}
+
 	last := h.Approvals[len(h.Approvals)-1]
 	isLate := func(at time.Time) bool { return at.After(last.At) && g.DayIfApproved(at).After(g.Day) }
 	if p.Serial() == h.Approvals[0].PolicySerial {
 		return last.At, nil
 	}
+
 	for serial, until := p.Serial(), now; serial > 0 && isLate(until); serial-- {
 		loaded, err := d.loadPolicy(ctx, serial)
 		if err != nil {
@@ -90,14 +92,17 @@ func (d *Desk) mayHaveBeenSubmitted(ctx context.Context, h History) (bool, error
 	if len(h.Approvals) == 0 {
 		return h.isStanding(), nil
 	}
+
 	p, err := d.policy(ctx)
 	if err != nil {
 		return false, err
 	}
+
 	times := []time.Time{h.Order.ExpiresAt.Add(-time.Second)} // keys start and expire
 	for _, a := range h.Approvals {
 		times = append(times, a.At)
 	}
+
 	for serial := p.Serial(); serial >= max(1, min(p.Serial(), h.Approvals[0].PolicySerial)); serial-- {
 		loaded, err := d.loadPolicy(ctx, serial)
 		if err != nil {

@@ -73,6 +73,7 @@ func (d *Desk) checkQuotaLocked(this op.Nonce, by Caller, waits bool, now time.T
 			}
 		}
 	}
+
 	most := d.cfg.PerCaller
 	key := "open_requests_per_caller"
 	what := "requests"
@@ -81,6 +82,7 @@ func (d *Desk) checkQuotaLocked(this op.Nonce, by Caller, waits bool, now time.T
 		key = "waiting_requests_per_caller"
 		what = "requests for a later day"
 	}
+
 	const how = "withdraw some, or let them end: a place is free an hour after its request was made, if that has ended"
 	switch {
 	case by.Agent && open >= MaxOpenOfAgent:

@@ -113,6 +113,7 @@ func (d *Desk) reconcileRequest(ctx context.Context, epoch uint64, n op.Nonce) e
 			return nil
 		}
 	}
+
 	h, err := d.load(ctx, n)
 	switch {
 	case errors.Is(err, ErrNotFound):
@@ -121,10 +122,12 @@ func (d *Desk) reconcileRequest(ctx context.Context, epoch uint64, n op.Nonce) e
 	case err != nil:
 		return err
 	}
+
 	d.updateCache(h)
 	if h.State != StateOpen {
 		return nil
 	}
+
 	d.editCacheEntry(n, func(entry *cacheEntry) { entry.dirty, entry.isGuestOrder = false, false }) // its op is checked now
 	if h.hasWait() {
 		return d.reconcileWaiting(ctx, epoch, h)
@@ -132,6 +135,7 @@ func (d *Desk) reconcileRequest(ctx context.Context, epoch uint64, n op.Nonce) e
 	if !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return d.expire(ctx, epoch, h)
 	}
+
 	if h, _, err = d.endIfDue(ctx, epoch, n); err != nil {
 		return err
 	}
@@ -146,6 +150,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	if err != nil {
 		return err
 	}
+
 	own, now := g.Request == n, d.cfg.Clock.Now()
 	_, halted := d.acceptingEpoch() // the clock may be wrong
 	awaitsFirstApproval := h.inBin() && !h.Order.AtOnce && h.lacksApproval()
@@ -159,6 +164,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	if err != nil {
 		return err
 	}
+
 	_, o, err := d.endIfDue(ctx, epoch, n)
 	stillWaits := own && g.State.Active() && g.State != bin.StateLeaving
 	if err == nil && stillWaits && o.State == op.StateVoided {
@@ -167,6 +173,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 			_ = d.keeper.Refresh(ctx, epoch, g.Stream) // people may have kept it since the backup; the daily look also finds that
 		}
 	}
+
 	if err == nil {
 		d.setProblem(n, op.Obstacle{})
 		enteredBin := g.InBin() && g.State != bin.StateEntering

@@ -39,6 +39,7 @@ func (d *Desk) SettleRestore(ctx context.Context) error {
 	if neverRestored := d.cfg.Identity.Site.Ledger == string(d.cfg.Store.LedgerID()); neverRestored || halted != nil {
 		return nil // status lists a halt
 	}
+
 	p := &d.restore
 	select {
 	case p.lock <- struct{}{}:
@@ -46,12 +47,14 @@ func (d *Desk) SettleRestore(ctx context.Context) error {
 	case <-ctx.Done():
 		return errors.New("writ is still comparing the recycle bin with Proxmox VE")
 	}
+
 	if p.done || d.cfg.Clock.Now().Before(p.retryAt) {
 		return p.failure
 	}
 	if err := d.initTermBriefly(ctx, epoch); err != nil {
 		return err
 	}
+
 	d.strandRestored(ctx, epoch)
 	finished, failure := d.adoptMarked(ctx, epoch)
 	p.failure = failure
@@ -81,10 +84,12 @@ func (d *Desk) adoptMarked(ctx context.Context, epoch uint64) (finished bool, _ 
 	if err != nil || len(found.Guests) == 0 {
 		return true, err
 	}
+
 	isOff, err := d.findOffline(ctx)
 	if err != nil {
 		return false, err
 	}
+
 	var errs []error
 	rest := bin.MarksFound{At: d.cfg.Clock.Now().UTC()}
 	for _, target := range found.Guests {
@@ -94,6 +99,7 @@ func (d *Desk) adoptMarked(ctx context.Context, epoch uint64) (finished bool, _ 
 			rest.Guests, errs = append(rest.Guests, target), append(errs, fmt.Errorf("%s: %w", target, err))
 		}
 	}
+
 	if len(rest.Guests) < len(found.Guests) { // after a crash before this, the next leader checks them all again
 		_, err = restores.Append(ctx, bin.RestoreStream, bin.TypeMarksFound, func(uint64) ([]byte, error) { return op.Marshal(rest) })
 	}
@@ -142,10 +148,12 @@ func (d *Desk) adopt(ctx context.Context, epoch uint64, target op.Target, foundA
 	if err != nil || g.State.Active() || g.OrderedAt.After(foundAt) {
 		return err
 	}
+
 	inUse := !seen.Protection || (seen.Status == "running" && seen.Lock != "backup")
 	if seen.InBin == "" || inUse {
 		return nil
 	}
+
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: target.Guest}}
 	if seen.HAManaged {
 		in.Params.Purge = new(true) // the host refuses the destroy otherwise
@@ -156,6 +164,7 @@ func (d *Desk) adopt(ctx context.Context, epoch uint64, target op.Target, foundA
 	if err != nil {
 		return err
 	}
+
 	h, err := d.load(ctx, r.Nonce)
 	if err != nil || h.State != StateOpen {
 		return err

@@ -89,6 +89,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 	if q.State != "" && !slices.Contains(States(), q.State) {
 		return Page{}, refused(reasonMalformed, "state", "%.32q is not one of %v", string(q.State), States())
 	}
+
 	of := by.Name
 	if by.ReadsAll {
 		of = ""
@@ -97,6 +98,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
+
 	page := Page{Next: next, Requests: make([]Request, 0, len(nonces))}
 	stored := d.Stored(ctx, nonces)
 	for _, n := range nonces {
@@ -115,6 +117,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 			page.Requests = append(page.Requests, r)
 		}
 	}
+
 	slices.SortStableFunc(page.Requests, func(a, b Request) int { return closed(a) - closed(b) })
 	return page, nil
 }
@@ -173,6 +176,7 @@ func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf 
 	p, noPolicy := d.policy(ctx)
 	now := d.cfg.Clock.Now()
 	status := statusOf(p, now)
+
 	h := in.Request.withEnd(d.unrecordedEnd(&in, status, unread == nil, now))
 	r := Request{
 		Nonce: h.Made.Nonce, State: h.State,
@@ -182,6 +186,7 @@ func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf 
 		Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
 		StandingOrder: h.Order.StandingOrder, StandingSigners: in.Standing.SignedBy,
 	}
+
 	if unread == nil {
 		r.Status = &status
 	}
@@ -189,6 +194,7 @@ func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf 
 		r.Since = in.Stay.SetAside.At
 	}
 	r.EndedAt = endedAt(&in, h)
+
 	var count gate.Approvals
 	switch {
 	case h.isStanding():
@@ -199,12 +205,14 @@ func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf 
 		count = gate.CountApprovals(cmp.Or(r.EndedAt, now), p, in.Writ)
 	}
 	r.addApprovals(h, count)
+
 	r.UnknownRequester = h.hasUnknownRequester(p)
 	d.addOwner(ctx, &r, h, in.Guest)
 	if g := in.Guest; g.Request == r.Nonce {
 		d.addWait(ctx, &r, g)
 		r.Replaces, r.NoBackup = g.Replaces(), d.keeper.LacksBackup(g)
 	}
+
 	r.addDayAndReason(&in, status, h.End, count.Enough, now)
 	if p == nil && status.Phase == PhaseWaiting { // StatusOf has predicted nothing, and the order must not seem approved
 		status.MissingApprovals, status.RunsAt = r.Missing, r.RunsAt

@@ -106,16 +106,19 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 	if h.Order.After == "" {
 		return op.Obstacle{}, false
 	}
+
 	stop, err := d.loadOp(ctx, h.Order.After)
 	if err != nil || job.Stopped(&stop, h.Order.Target.Guest) {
 		return op.Obstacle{}, false
 	}
+
 	var itsRequest History
 	if interrupted(&stop) || stop.State == op.Absent {
 		if itsRequest, err = Load(ctx, d.cfg.Store, h.Order.After); err != nil {
 			return op.Obstacle{}, false
 		}
 	}
+
 	switch {
 	case interrupted(&stop): // it is retried while its request is open
 		if itsRequest.End != nil {
@@ -202,6 +205,7 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	}
 	ctx, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), timeout)
 	defer cancel()
+
 	p, _ := d.policy(ctx) // without it, the status predicts nothing
 	in, err := d.loader().Load(ctx, h.Made.Nonce)
 	if err != nil {
@@ -213,6 +217,7 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	if s := StatusOf(in, p, d.cfg.Clock.Now()); s.IsOver() || s.Blocked {
 		return cmp.Or(s.Why, "it has ended")
 	}
+
 	doc := h.Order
 	if doc.Expect.WritID == string(doc.SetAside) { // the guest has no marks yet
 		doc.Expect.WritID = ""
@@ -222,16 +227,19 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	if err != nil || !seen.Found || seen.HasTemporaryLock() {
 		return ""
 	}
+
 	if !h.hasWait() {
 		return whyFailsOnceStopped(doc, seen)
 	}
-	fatal := []string{op.FieldExpect} // a guest that waits is only held by the others
+
+	fatal := []string{op.FieldExpect} // other obstacles only delay a waiting guest
 	if h.inBin() {
 		fatal = append(fatal, op.FieldProtection)
 	}
 	if i := found.Index(fatal...); i >= 0 {
 		return found[i].String()
 	}
+
 	if in.Guest.Request != h.Made.Nonce {
 		return ""
 	}

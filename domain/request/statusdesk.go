@@ -61,10 +61,12 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	if recovery, ok := d.cfg.Engine.(interface{ Waiting() map[op.Nonce]string }); ok && in.Op.State.InFlight() {
 		in.Remark = recovery.Waiting()[in.Op.Nonce]
 	}
+
 	in.Halt = d.halt()
 	if in.Frozen && d.cfg.FrozenAt != nil {
 		in.FrozenAt, _ = d.cfg.FrozenAt(ctx) // the wait then counts from the order's approval
 	}
+
 	switch h := in.Request; {
 	case h.State != StateOpen, in.Op.State.InFlight():
 	case in.Guest.Request == h.Made.Nonce:
@@ -82,6 +84,7 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 			in.Remark = why.String()
 		}
 	}
+
 	if in.AwaitsShutdown {
 		why := d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)})
 		in.Remark = why.String()
@@ -184,6 +187,7 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 	if err != nil {
 		return nil, unavailable("the open requests can't be listed: %v", err)
 	}
+
 	look, cancel := context.WithTimeout(d.cfg.Host.ReadOnce(ctx), shortHostTimeout)
 	defer cancel()
 	now := d.cfg.Clock.Now()
@@ -199,8 +203,9 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 		case !in.Facts.Found:
 			in.Facts, err = d.cfg.Host.Facts(look, in.Request.Order.Target)
 		}
+
 		in = d.withFindings(ctx, in)
-		in.Halt = Hold{} // which would hide what the policy changes
+		in.Halt = Hold{} // a halt would hide what the policy changes
 		before := StatusOf(in, p, now)
 		if demand := in.demandUnder(other); in.Wait.State == bin.StateDue && demand.AtLeast(in.demandUnder(p)) != demand {
 			in.Guest.Day = in.Guest.DayIfApproved(now) // people get a notice period, as after a late approval

@@ -90,9 +90,11 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 		}
 		return o
 	}
+
 	if h.State != "" {
 		errs = append(errs, in.loadWait(ctx, l.Store, guest), in.parseWrit())
 	}
+
 	// An op's end is recorded before the ends of its request and its guest's wait, so the op is read last. Otherwise a guest that
 	// the op has just destroyed would seem to have vanished.
 	in.Op = loadOp(n)
@@ -101,6 +103,7 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 		in.LateNoes = noes
 		errs = append(errs, err)
 	}
+
 	for _, other := range append(slices.Clip(in.Wait.Replaced), in.Wait.Request) {
 		if other != n && other != "" {
 			in.Others = append(in.Others, loadOp(other))
@@ -110,6 +113,7 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 		record, err := l.StandingOrders.Record(ctx, h.Order.StandingOrder)
 		in.Standing, errs = record, append(errs, err)
 	}
+
 	if h.State == StateOpen {
 		in.AwaitsShutdown = h.Order.After != "" && !job.Stopped(new(loadOp(h.Order.After)), h.Order.Target.Guest)
 		in.Frozen = h.inBin() && l.Frozen != nil && l.Frozen(ctx) != nil

@@ -23,6 +23,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	s := in.subject()
 	in.addWait(&s)
 	in.addNo(&s)
+
 	switch o := &in.Op; {
 	case o.State.InFlight():
 		in.addRun(&s)
@@ -44,6 +45,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 			in.predict(&s, p, now)
 		}
 	}
+
 	if in.Halt.Why != "" && !s.IsOver() && s.Phase != PhaseRunning && !s.Blocked {
 		s.WillRun, s.Why = false, in.Halt.Why
 		s.waitFor(NeedResume, latest(in.Halt.Since, s.OrderedAt), time.Time{})
@@ -144,6 +146,7 @@ func (in *Streams) subject() Status {
 			s.Name = c.Guest.Name
 		}
 	}
+
 	if h := in.Request; h.State != "" {
 		s.Class, s.Target, s.Name = h.Order.Class, h.Order.Target, h.Order.Expect.Name
 		s.RequestedBy, s.OrderedAt = h.Made.RequestedBy, h.Made.At
@@ -152,10 +155,12 @@ func (in *Streams) subject() Status {
 			s.addApprover(a.Person)
 		}
 	}
+
 	e := in.Op.Started
 	if e == nil {
 		return s
 	}
+
 	s.Class, s.Target = e.Class, e.Target
 	s.OrderedAt, s.Role, s.ApprovedBy = cmp.Or(s.OrderedAt, e.At), e.Role, nil
 	for _, signer := range e.Signers {
@@ -164,6 +169,7 @@ func (in *Streams) subject() Status {
 	if e.Standing != nil {
 		s.StandingOrder = e.Standing.Order
 	}
+
 	if in.Request.State == "" {
 		s.RequestedBy = bin.CallerOrNone(e.SubmittedBy)
 		if in.Writ == nil {
@@ -176,6 +182,7 @@ func (in *Streams) subject() Status {
 	} else if e.PayloadSHA256 != in.Request.Made.DocumentSHA256 {
 		s.Name = ""
 	}
+
 	// As in the guest's story, an order is about the guest that people signed for. The claim may have found the next one with its VMID.
 	if f := in.Op.Failed; f == nil || f.Evidence == nil || !op.DecodeObstacles(f.Evidence.Reasons).Has(op.FieldExpect) {
 		s.Name = cmp.Or(s.Name, e.Facts.Name)
@@ -264,6 +271,7 @@ func (in *Streams) endByWait(s *Status) bool {
 	byPerson := in.Op.Voided != nil && bin.IsCaller(void.VoidedBy)
 	// A keep begins with the void of the guest's order. The service also voids the order of a guest that has vanished.
 	beingKept := bin.VoidedByKeep(&in.Op) && (g.State.Active() || byPerson)
+
 	switch {
 	case s.ReplacedBy != "" || void.VoidedBy == bin.ByNewer:
 		s.end(OutcomeReplaced, at, "a newer request replaces it")

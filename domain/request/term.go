@@ -19,6 +19,7 @@ func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
 	case <-ctx.Done():
 		return unavailable("the open requests are still being counted; nothing was done, so try again")
 	}
+
 	d.mu.Lock()
 	loaded, assigned := d.epoch == epoch, d.assignedEpoch == epoch
 	d.mu.Unlock()
@@ -30,11 +31,13 @@ func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
 	if assigned {
 		return nil
 	}
-	// Before any guest moves on: a newer request may replace an order that is due.
+
+	// Assign the orders before any guest moves on, because a newer request may replace an order that is due.
 	open := d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.hasWait })
 	slices.SortStableFunc(open, func(a, b op.Nonce) int { // the oldest first
 		return d.cachedRequest(a).countsUntil.Compare(d.cachedRequest(b).countsUntil)
 	})
+
 	for _, n := range open {
 		h, err := d.load(ctx, n)
 		if err == nil && h.State == StateOpen {
@@ -47,6 +50,7 @@ func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
 			d.setProblem(n, op.Because(err.Error()))
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.assignedEpoch = epoch
@@ -81,12 +85,14 @@ func (d *Desk) loadOpenRequests(ctx context.Context, epoch uint64) error {
 	if err != nil {
 		return unavailable("the open requests can't be listed yet: %v; nothing was done", err)
 	}
+
 	entries := make(map[op.Nonce]*cacheEntry, len(nonces))
 	var (
 		reading sync.WaitGroup
 		mu      sync.Mutex // guards entries and errs
 		errs    []error
 	)
+
 	next := make(chan op.Nonce)
 	for range initReaders {
 		reading.Go(func() {
@@ -106,6 +112,7 @@ func (d *Desk) loadOpenRequests(ctx context.Context, epoch uint64) error {
 			}
 		})
 	}
+
 	for _, n := range nonces {
 		next <- n
 	}
@@ -114,6 +121,7 @@ func (d *Desk) loadOpenRequests(ctx context.Context, epoch uint64) error {
 	if len(errs) > 0 {
 		return unavailable("the open requests can't be read yet: %v; nothing was done", errs[0])
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.epoch, d.cache = epoch, entries

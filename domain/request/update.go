@@ -21,6 +21,7 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 			refused = ErrNotFound
 			return nil, refused
 		}
+
 		e, err := decide(h)
 		refused = err
 		if e == nil || err != nil {
@@ -28,6 +29,7 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 		}
 		return e, nil
 	})
+
 	switch {
 	case errors.As(err, new(*journal.UnclearError)):
 		d.markDirty(n)
@@ -37,6 +39,7 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 	case err != nil:
 		return h, unavailable("the request can't be read or changed: %v", err).AdviseRetry()
 	}
+
 	d.updateCache(h)
 	return h, nil
 }

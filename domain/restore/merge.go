@@ -52,6 +52,7 @@ func merge(base, lost, later any) any {
 	case reflect.DeepEqual(base, lost), later == nil:
 		return later
 	}
+
 	switch lost := lost.(type) {
 	case nil:
 		return nil
@@ -76,6 +77,7 @@ func merge(base, lost, later any) any {
 			}
 			return merged
 		}
+
 		for _, item := range slices.Concat(lost, is) {
 			inBoth := contains(lost, item) && contains(is, item)
 			if (inBoth || !contains(was, item)) && !contains(merged, item) {

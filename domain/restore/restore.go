@@ -69,6 +69,7 @@ func Compare(ctx context.Context, ledger journal.Ledger, entries host.Entries, g
 			}
 		}
 	}
+
 	for _, g := range guests {
 		if recorded, err := bin.Load(ctx, ledger, bin.GuestStream(g.VMID)); err != nil {
 			g.Unread = err // no op runs on a guest whose record can't be read
@@ -152,6 +153,7 @@ func (c Comparison) Warnings() (all []string) {
 	if slices.ContainsFunc(slices.Collect(maps.Keys(c.keeps)), bin.IsVolumeStream) {
 		all = append(all, "people kept volumes after this copy was made, and they stay kept")
 	}
+
 	if len(c.Retired) > 0 {
 		all = append(all, "people retired keys after this copy was made, so the policy file revokes them again")
 	}
@@ -179,16 +181,19 @@ func (c Comparison) Record(ctx context.Context, store eventstore.Store, clock jo
 			}
 		}
 	}
+
 	if c.Frozen {
 		const reason = "people froze them after the backup from which writ was restored"
 		if err := standing.FreezeLedger(ctx, store, clock, who, bin.ByRestore, reason); err != nil {
 			return err
 		}
 	}
+
 	toCheck := slices.Concat(c.UnknownMarks, c.unchecked)
 	if len(toCheck) == 0 {
 		return nil
 	}
+
 	found := bin.MarksFound{At: clock.Now().UTC()}
 	for _, g := range toCheck {
 		found.Guests = append(found.Guests, op.Target{Node: g.Node, Guest: &g.Guest})

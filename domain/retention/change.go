@@ -24,9 +24,11 @@ func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
 	if rest, isPool := strings.CutPrefix(path, "/pools"); isPool {
 		return c.Join(cmp.Or(strings.TrimPrefix(rest, "/"), params["poolid"]), params["vms"]), nil
 	}
+
 	if _, err := parseRule(params.ruleText()); err != nil {
 		return Change{}, err
 	}
+
 	ch := Change{before: c, after: c, SetsRule: params.HasRule()}
 	if rest, isJob := strings.CutPrefix(path, "/cluster/backup"); isJob {
 		ch.isJob, ch.id = true, strings.TrimPrefix(rest, "/") // empty for a new job
@@ -35,6 +37,7 @@ func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
 		ch.after.Jobs = with(c.Jobs, ch.id, ch.New)
 		return ch, nil
 	}
+
 	ch.id = cmp.Or(strings.TrimPrefix(strings.TrimPrefix(path, "/storage"), "/"), params["storage"])
 	ch.Old = c.Storages[ch.id]
 	ch.New = update(ch.Old, params)
@@ -85,9 +88,11 @@ func updateJob(old, params Settings) Settings {
 	if job["schedule"] != old["schedule"] || params.has("starttime") {
 		job["next-run"] = "unknown"
 	}
+
 	if old == nil {
 		return job
 	}
+
 	// The host reads exclude without pool as all=1, even if the job has a pool (VZDump.pm#verify_vzdump_parameters).
 	excludesOnly := params.has("exclude") && !params.on("pool")
 	var dropped []string

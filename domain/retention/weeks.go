@@ -81,6 +81,7 @@ func (s WeekShift) mayLoseIn(zone *time.Location, backups []time.Time) bool {
 		if i == 0 || !sameDay(at, previous) {
 			days++
 		}
+
 		if i == 0 || !sameDay(endOfWeek(at), endOfWeek(previous)) {
 			newest = at
 			if i == 0 {
@@ -90,6 +91,7 @@ func (s WeekShift) mayLoseIn(zone *time.Location, backups []time.Time) bool {
 			isRecent := i == 0 || i < s.old.keep[keepLast] || days <= s.old.keep[keepDaily]
 			oldRuleThins = isRecent && s.old.keep[keepWeekly] > 0
 		}
+
 		previous = at
 		endsKeptPeriod := at.Year() != newest.Year() || (at.Month() != newest.Month() && s.old.keep[keepMonthly] > 0)
 		if endsKeptPeriod && !oldRuleThins {

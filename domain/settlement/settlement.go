@@ -80,6 +80,7 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 	if err != nil {
 		return Resolution{}, err
 	}
+
 	now := b.cfg.Clock.Now()
 	u, err := signedop.ParseResolution(envelope)
 	if err != nil {
@@ -91,6 +92,7 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 	if r, why := gate.CheckResolution(now, policy, b.cfg.Identity.Site, u.UnverifiedResolution()); r != "" {
 		return Resolution{}, refused(r, why)
 	}
+
 	signatures := gate.CountResolutionApprovals(now, policy, u).Signatures
 	if len(signatures) == 0 {
 		return Resolution{}, refused(gate.Unsigned, "the resolution has no signature")
@@ -100,6 +102,7 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 			return Resolution{}, refused(gate.Reason(s.Fault), s.Why)
 		}
 	}
+
 	kept, err := journal.New(b.cfg.Store, b.cfg.Clock, stream(n)).Update(ctx, func(s state) (journal.Event, error) {
 		merged, _ := s.merge(envelope)
 		switch {
@@ -115,6 +118,7 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 	if err != nil {
 		return Resolution{}, err
 	}
+
 	for _, other := range kept.envelopes {
 		if _, same, err := signedop.MergeResolutions(other, envelope); same && err == nil {
 			return b.count(now, policy, other)

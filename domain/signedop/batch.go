@@ -125,6 +125,7 @@ func addBatch(writs [][]byte, key Key, sign func(pae []byte) ([]byte, error)) ([
 	if err != nil {
 		return nil, fmt.Errorf("sign together: %w", err)
 	}
+
 	envelopes := make([]envelope, len(writs))
 	for i, raw := range writs { // before people are asked to touch a key
 		if envelopes[i], err = openWrit(raw); err == nil {
@@ -134,10 +135,12 @@ func addBatch(writs [][]byte, key Key, sign func(pae []byte) ([]byte, error)) ([
 			return nil, fmt.Errorf("sign together: %w", err)
 		}
 	}
+
 	sig, err := sign(dsse.PAE(BatchPayloadType, payload))
 	if err != nil {
 		return nil, fmt.Errorf("sign with key %s: %w", key.Fingerprint, err)
 	}
+
 	signed := make([][]byte, len(writs))
 	for i := range envelopes {
 		if err = envelopes[i].add(key, signature{sig: sig, batch: payload}); err == nil {

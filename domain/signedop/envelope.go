@@ -66,11 +66,13 @@ func readEnvelope(raw []byte, allowed []kind) (envelope, bool) {
 	if !wellFormed || is < 0 {
 		return envelope{}, false
 	}
+
 	env := envelope{kind: allowed[is]}
 	var err error
 	if env.payload, err = decodeBase64(payload); err != nil {
 		return envelope{}, false
 	}
+
 	for rest != envelopeEnd {
 		var keyID, sig string
 		var batch []byte
@@ -82,6 +84,7 @@ func readEnvelope(raw []byte, allowed []kind) (envelope, bool) {
 			}
 			rest = after
 		}
+
 		rest = strings.TrimPrefix(rest, signatureBegin)
 		keyID, rest, ok = strings.Cut(rest, signatureSig)
 		sig, rest, ok2 = strings.Cut(rest, signatureEnd)
@@ -89,12 +92,14 @@ func readEnvelope(raw []byte, allowed []kind) (envelope, bool) {
 		if !wellFormed || len(env.signatures) == MaxSignatures || checkFingerprint(keyID) != nil {
 			return envelope{}, false
 		}
+
 		s := signature{keyID: strings.Clone(keyID), batch: batch} // don't retain the whole envelope
 		if s.sig, err = decodeBase64(sig); err != nil {
 			return envelope{}, false
 		}
 		env.signatures = append(env.signatures, s)
 	}
+
 	return env, bytes.Equal(raw, env.appendTo(make([]byte, 0, len(raw))))
 }
 
@@ -105,6 +110,7 @@ func parseEnvelopeClosely(raw []byte, allowed []kind) (envelope, error) {
 	if err := decodeStrict("envelope", raw, []string{"payload", "payloadType", "signatures"}, &wire); err != nil {
 		return envelope{}, err
 	}
+
 	is := slices.IndexFunc(allowed, func(k kind) bool { return wire.PayloadType == k.payloadType() })
 	if is < 0 {
 		return envelope{}, malformed("payloadType", "%s, %s is required", quote(wire.PayloadType), payloadTypes(allowed))
@@ -112,11 +118,13 @@ func parseEnvelopeClosely(raw []byte, allowed []kind) (envelope, error) {
 	if n := len(wire.Signatures); n > MaxSignatures {
 		return envelope{}, malformed("signatures", "%d signatures, at most %d are allowed", n, MaxSignatures)
 	}
+
 	env := envelope{kind: allowed[is]}
 	var err error
 	if env.payload, err = decodeBase64(wire.Payload); err != nil {
 		return envelope{}, malformed("payload", "%v", err)
 	}
+
 	for i, w := range wire.Signatures {
 		if err := checkFingerprint(w.KeyID); err != nil {
 			return envelope{}, malformed(fmt.Sprintf("signatures[%d].keyid", i), "%v", err)
@@ -125,6 +133,7 @@ func parseEnvelopeClosely(raw []byte, allowed []kind) (envelope, error) {
 		if err != nil {
 			return envelope{}, malformed(fmt.Sprintf("signatures[%d].sig", i), "%v", err)
 		}
+
 		s := signature{keyID: w.KeyID, sig: sig}
 		if w.Batch != nil {
 			if s.batch, err = decodeBatch(env.kind, *w.Batch); err != nil {

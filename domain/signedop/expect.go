@@ -200,12 +200,14 @@ func (e Expect) checkForm() error {
 			return &MalformedError{Field: x.field, Why: err.Error()}
 		}
 	}
+
 	if e.CTime != nil && (*e.CTime < 1 || *e.CTime > maxInteger) {
 		return malformed("expect.ctime", "%d is not a time in UNIX seconds", *e.CTime)
 	}
 	if field, err := checkRegistration(e.UID, e.RTime); err != nil {
 		return malformed("expect."+field, "%v", err)
 	}
+
 	if err := checkList("expect.macs", e.MACs, checkMAC); err != nil {
 		return err
 	}

@@ -98,6 +98,7 @@ func deceptive(r rune) bool {
 	if ' ' <= r && r <= '~' {
 		return false // fast path
 	}
+
 	ranges := [...][2]rune{
 		{0x0000, 0x001f}, {0x007f, 0x009f}, // controls
 		{0x00ad, 0x00ad},                   // soft hyphen
@@ -114,6 +115,7 @@ func deceptive(r rune) bool {
 		{0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, // shorthand and musical controls
 		{0xe0000, 0x10ffff}, // tags, variation selectors, private use
 	}
+
 	for _, x := range ranges {
 		if x[0] <= r && r <= x[1] {
 			return true

@@ -27,6 +27,7 @@ func (f frame) check() error {
 	if err := CheckName(f.role); err != nil {
 		return inField("role", err)
 	}
+
 	checkRequester := CheckName
 	if f.ofProgram {
 		checkRequester = CheckClient
@@ -34,6 +35,7 @@ func (f frame) check() error {
 	if err := checkRequester(f.requestedBy); err != nil {
 		return inField("requested_by", err)
 	}
+
 	if err := f.checkTimes(); err != nil {
 		return err
 	}

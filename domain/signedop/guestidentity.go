@@ -71,6 +71,7 @@ func (g GuestIdentity) check() error {
 	if field, err := checkRegistration(g.UID, g.RTime); err != nil {
 		return fmt.Errorf("%s: %w", field, err)
 	}
+
 	switch g.Type {
 	case op.QEMU:
 		field, id := "smbios_uuid", g.SMBIOSUUID
@@ -80,6 +81,7 @@ func (g GuestIdentity) check() error {
 		if err := checkUUID(id); err != nil {
 			return fmt.Errorf("%s: %w", field, err)
 		}
+
 		hasBothIDs := g.SMBIOSUUID != "" && g.VMGenID != ""
 		if g.Name != "" || g.MACs != nil || hasBothIDs {
 			return errors.New("a virtual machine is identified only by its SMBIOS UUID, or if it has none, by its generation id")

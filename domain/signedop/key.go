@@ -107,6 +107,7 @@ func (k Key) check() error {
 	if k.Public == nil || k.Fingerprint != ssh.FingerprintSHA256(k.Public) {
 		return errors.New("the fingerprint is not that of the public key")
 	}
+
 	types := []string{ssh.KeyAlgoED25519, ssh.KeyAlgoRSA, ssh.KeyAlgoECDSA256, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256}
 	switch k.Format {
 	case Raw:
@@ -120,6 +121,7 @@ func (k Key) check() error {
 	if typ := k.Public.Type(); !slices.Contains(types, typ) {
 		return fmt.Errorf("type %s does not go with format %s: %s is required", quote(typ), k.Format, strings.Join(types, " or "))
 	}
+
 	app, fido := k.application()
 	if k.Format == WebAuthn {
 		if err := checkApplication(app); err != nil {
@@ -130,6 +132,7 @@ func (k Key) check() error {
 			"or is that of a passkey, which has format webauthn",
 			quote(app))
 	}
+
 	switch pub := k.cryptoKey().(type) {
 	case ed25519.PublicKey:
 		if len(pub) != ed25519.PublicKeySize || lowOrder(pub) {

@@ -138,6 +138,7 @@ func (s StandingOrder) Check() error {
 	if err := CheckClient(s.Client); err != nil {
 		return malformed("client", "%v", err)
 	}
+
 	if len(s.Classes) == 0 || len(s.Classes) > len(op.Classes()) {
 		return malformed("classes", "%d classes: name those that the client may order, each once", len(s.Classes))
 	}
@@ -151,6 +152,7 @@ func (s StandingOrder) Check() error {
 			return malformed(fmt.Sprintf("classes[%d]", i), "%s is listed twice", c)
 		}
 	}
+
 	return cmp.Or(s.checkRotation(), s.checkTargets(), s.checkKept(), s.checkUndo(), s.checkLimits())
 }
 
@@ -174,6 +176,7 @@ func (s StandingOrder) checkTargets() error {
 			return err
 		}
 	}
+
 	switch none := s.On.VMIDs == nil && s.On.Pools == nil && s.On.Storages == nil; {
 	case none && !s.Only.Own && !s.IsRotation():
 		return malformed("on", "missing: say on which targets, or that only the client's own guests are meant")

@@ -101,11 +101,13 @@ func scan(what string, data []byte) (map[string]bool, error) {
 	if k := dec.PeekKind(); k != jsontext.KindBeginObject {
 		return nil, malformed(what, "byte 0: a JSON object is required")
 	}
+
 	for {
 		tok, err := dec.ReadToken()
 		if err != nil {
 			return nil, explain(what, err)
 		}
+
 		depth := dec.StackDepth()
 		if depth == 0 {
 			break
@@ -113,6 +115,7 @@ func scan(what string, data []byte) (map[string]bool, error) {
 		if depth > maxDepth {
 			return nil, malformed(what, "byte %d: nested deeper than %d", dec.InputOffset()-1, maxDepth)
 		}
+
 		kind, n := dec.StackIndex(depth)
 		switch k := tok.Kind(); {
 		case k == jsontext.KindNull:
@@ -123,6 +126,7 @@ func scan(what string, data []byte) (map[string]bool, error) {
 			names[tok.String()] = true
 		}
 	}
+
 	if end := dec.InputOffset(); end != int64(len(data)) {
 		return nil, malformed(what, "byte %d: %d more bytes after the end (a line end is one too many)", end, int64(len(data))-end)
 	}

@@ -194,6 +194,7 @@ func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
 	if err != nil {
 		return flags{}, fmt.Errorf("not an SSHSIG blob: %s", printable(err.Error()))
 	}
+
 	inner := claimed.Signature
 	required := &sshsig.Signature{
 		Version: 1, PublicKey: k.Public, Namespace: namespace, HashAlgorithm: sshsig.HashSHA512, Signature: inner,
@@ -209,9 +210,11 @@ func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
 	case !bytes.Equal(required.Marshal(), blob):
 		return flags{}, errors.New("the SSHSIG blob is not in canonical form, or its reserved field is not empty")
 	}
+
 	if k.Format == WebAuthn {
 		return k.verifyWebAuthn(sshsigData(namespace, message), inner)
 	}
+
 	fl, err := k.checkInner(inner)
 	if err != nil {
 		return flags{}, err

@@ -118,10 +118,12 @@ func (k Key) verifyWebAuthn(data []byte, sig *ssh.Signature) (flags, error) {
 	if sig.Format != webAuthnSignature {
 		return flags{}, fmt.Errorf("signature of type %s by a passkey, which must sign with type %s", quote(sig.Format), webAuthnSignature)
 	}
+
 	var rs struct{ R, S *big.Int }
 	if err := ssh.Unmarshal(sig.Blob, &rs); err != nil || !bytes.Equal(ssh.Marshal(rs), sig.Blob) {
 		return flags{}, errors.New("the ECDSA signature is not two integers in their shortest form")
 	}
+
 	var said struct {
 		Flags      byte
 		Counter    uint32
@@ -135,12 +137,14 @@ func (k Key) verifyWebAuthn(data []byte, sig *ssh.Signature) (flags, error) {
 	if said.Flags&flagAttested != 0 || (said.Flags&flagExtended != 0) != (len(said.Extensions) > 0) {
 		return flags{}, fmt.Errorf("flags %#02x do not go with the signature of an order", said.Flags)
 	}
+
 	// The start of the client data binds the signature to the document. It is compared as text, so the origin must not
 	// contain a quote, which could end the string early.
 	start := `{"type":"webauthn.get","challenge":"` + base64.RawURLEncoding.EncodeToString(data) + `","origin":"` + said.Origin + `"`
 	if strings.Contains(said.Origin, `"`) || !bytes.HasPrefix(said.ClientData, []byte(start)) {
 		return flags{}, errors.New("the passkey signed something else: another document, or for another purpose")
 	}
+
 	application, _ := k.application()
 	site, client := sha256.Sum256([]byte(application)), sha256.Sum256(said.ClientData)
 	signed := append(site[:], said.Flags)
@@ -150,6 +154,7 @@ func (k Key) verifyWebAuthn(data []byte, sig *ssh.Signature) (flags, error) {
 	if !ecdsa.Verify(pub, digest[:], rs.R, rs.S) {
 		return flags{}, errors.New("the key did not make this signature over these bytes")
 	}
+
 	// The client data is now authenticated.
 	var page struct {
 		Origin      string `json:"origin"`

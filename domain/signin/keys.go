@@ -97,6 +97,7 @@ func (k *Keys) after(e eventstore.Recorded) (*Keys, error) {
 	if err := json.Unmarshal(e.Data, &loaded); err != nil {
 		return nil, err
 	}
+
 	next := &Keys{next: e.Revision + 1, current: map[string]Key{}, since: maps.Clone(k.since), lost: maps.Clone(k.lost)}
 	for person, enrolled := range loaded.Policy.People {
 		for _, listed := range enrolled.Keys {
@@ -105,6 +106,7 @@ func (k *Keys) after(e eventstore.Recorded) (*Keys, error) {
 			}
 		}
 	}
+
 	for fingerprint, was := range k.current {
 		switch {
 		case reached(was.lostAt, loaded.At):

@@ -65,6 +65,7 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != op.MatchSame && seen.Digest != meant.Digest:
 		return unavailable("guest %d was just replaced by another one; nothing was done", seen.VMID)
 	}
+
 	if err := needsPeople(seen); err != nil {
 		return err
 	}
@@ -77,6 +78,7 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	if err := d.checkOlderThanCall(ctx, w.ClientOp, seen); err != nil {
 		return err
 	}
+
 	w.Seen = seen
 	if seen.Node != "" {
 		w.Intent.Target.Node = seen.Node

@@ -213,19 +213,23 @@ func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error)
 	if err != nil {
 		return nil, err
 	}
+
 	// No op depends on an order that ended before then. Each call reads the clock, which may have been set back.
 	longAgo := b.clock.Now().Add(-gate.VMIDCooldown - 2*gate.LaunchWithin)
 	r.Orders = b.recent(ctx, r)
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	matters := func(l *Listed) bool {
 		end, known := b.ends[l.Order]
 		return l.Client == client && (!known || !end.Before(longAgo))
 	}
+
 	// An order that has ended still overrules the orders that were added before its end, so look further back.
 	if i := slices.IndexFunc(r.Orders, matters); i >= 0 && r.Orders[i].At.Before(longAgo) {
 		longAgo = r.Orders[i].At
 	}
+
 	var orders []op.Nonce
 	for _, l := range slices.Backward(r.Orders) {
 		if matters(l) {

@@ -62,6 +62,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 	if h.Voided != nil {
 		return h, errVoided
 	}
+
 	switch e := e.(type) {
 	case *Made:
 		u, err := signedop.ParseStandingOrder(e.Envelope)
@@ -81,6 +82,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 		case h.Use(e.Nonce) > 0:
 			return h, fmt.Errorf("the op of nonce %s is counted already", e.Nonce.Short())
 		}
+
 		use, err := e.forGate(order)
 		if err != nil {
 			return h, err
@@ -113,10 +115,12 @@ func (e *Used) forGate(order op.Nonce) (gate.StandingUse, error) {
 	case doc.Nonce != e.Nonce || doc.StandingOrder != order:
 		return gate.StandingUse{}, errors.New("the document is of another op or standing order")
 	}
+
 	destroys, err := gate.Destroyed(doc)
 	if err != nil {
 		return gate.StandingUse{}, err
 	}
+
 	use := gate.StandingUse{Nonce: e.Nonce, Document: e.DocumentSHA256, At: e.At, Destroys: destroys}
 	if e.Own != nil {
 		use.Made = &e.Own.Guest
@@ -167,6 +171,7 @@ func (r Registry) next(e Event) (Registry, error) {
 		return r, errEarlier(at)
 	}
 	r.at = at
+
 	switch e := e.(type) {
 	case *Listed:
 		if r.lists(e.Order) {

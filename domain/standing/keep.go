@@ -25,10 +25,12 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 	if err != nil {
 		return Shown{}, err
 	}
+
 	u, err := signedop.ParseStandingOrder(envelope)
 	if err != nil {
 		return Shown{}, &RefusedError{Reason: string(gate.Malformed), Why: err.Error()}
 	}
+
 	p, err := d.policy(ctx)
 	if err != nil {
 		return Shown{}, err
@@ -37,18 +39,21 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 	if !accepted.Accepted() {
 		return Shown{}, &RefusedError{Reason: string(accepted.Reason), Why: accepted.Detail}
 	}
+
 	unlock, err := d.lockRenewals(ctx, u.Unverified())
 	if err != nil {
 		return Shown{}, err
 	}
 	defer unlock()
-	// It is listed first, so no order counts that people can't see.
+
+	// List the order first, so that people can see every order that is in force.
 	_, err = d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
 		if r.lists(u.Nonce()) {
 			return nil, nil
 		}
 		return &Listed{Header: d.header(epoch, r.at), Order: u.Nonce(), Client: u.Unverified().Client}, nil
 	})
+
 	if err == nil {
 		_, err = d.cfg.Book.orderJournal(u.Nonce()).Update(ctx, func(h History) (journal.Event, error) {
 			switch {
@@ -71,6 +76,7 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 	if err != nil {
 		return Shown{}, notRecorded("add the standing order", err)
 	}
+
 	return d.Get(ctx, u.Nonce())
 }
 
@@ -96,11 +102,13 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 	if err != nil {
 		return Shown{}, notRecorded("take back the standing order", err)
 	}
+
 	// The caller can name any nonce, so one that isn't listed must not take up memory.
 	j := d.cfg.Book.uncachedJournal(order)
 	if r.lists(order) {
 		j = d.cfg.Book.orderJournal(order)
 	}
+
 	h, err := j.Update(ctx, func(h History) (journal.Event, error) {
 		if h.Voided != nil {
 			return nil, nil
@@ -113,6 +121,7 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 	if err != nil {
 		return Shown{}, notRecorded("take back the standing order", err)
 	}
+
 	if h.Made == nil {
 		return Shown{Nonce: order, State: StateVoid, Why: recordOf(h, Registry{}).Voided}, nil
 	}
@@ -157,10 +166,12 @@ func (d *Desk) Unfreeze(ctx context.Context, by string, envelope []byte) (Freeze
 	if err != nil {
 		return Freeze{}, err
 	}
+
 	u, err := signedop.ParseUnfreeze(envelope)
 	if err != nil {
 		return Freeze{}, &RefusedError{Reason: string(gate.Malformed), Why: err.Error()}
 	}
+
 	p, err := d.policy(ctx)
 	if err != nil {
 		return Freeze{}, err
@@ -169,6 +180,7 @@ func (d *Desk) Unfreeze(ctx context.Context, by string, envelope []byte) (Freeze
 	if !accepted.Accepted() {
 		return Freeze{}, &RefusedError{Reason: string(accepted.Reason), Why: accepted.Detail}
 	}
+
 	ends := u.Unverified().Freeze
 	r, err := d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
 		switch {

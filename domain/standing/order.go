@@ -26,6 +26,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	if err != nil {
 		return job.Answer{}, err
 	}
+
 	// An op never begins twice, even after a failure without effect.
 	switch now := d.cfg.Engine.Status(ctx, a.Nonce); now.Outcome { //nolint:exhaustive // the others are the op's state
 	case job.Unknown:
@@ -34,6 +35,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	default:
 		return now, nil
 	}
+
 	orders, err := d.histories(ctx, a.Client)
 	if err != nil {
 		return job.Answer{}, err
@@ -47,6 +49,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 			return d.submitCounted(ctx, a.Client, h.Made.Order, use, a.Nonce)
 		}
 	}
+
 	if a.OnlyRotation {
 		orders = slices.DeleteFunc(orders, func(h History) bool { return !h.isRotation() })
 	}
@@ -57,6 +60,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	case len(orders) == 0, a.OnlyUndo && !waits:
 		return job.Answer{}, fmt.Errorf("%w for %s", ErrNone, a.Client)
 	}
+
 	var usable []History
 	lifted := false
 	for _, h := range deciders {
@@ -69,6 +73,7 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 			usable = append(usable, h)
 		}
 	}
+
 	switch {
 	case len(a.Keeps) > 0 && !lifted:
 		return job.Answer{}, ErrKept
@@ -87,6 +92,7 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 	rotates := func(h History) bool { return h.isRotation() && a.Intent.Class == op.SnapshotDelete }
 	others := slices.DeleteFunc(slices.Clone(usable), rotates)
 	rotations := slices.DeleteFunc(usable, func(h History) bool { return !rotates(h) })
+
 	var w candidate
 	var why []string
 	for i, h := range slices.Concat(rotations, others) {
@@ -102,6 +108,7 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 		if err != nil {
 			return job.Answer{}, err
 		}
+
 		w.noteOtherUses(all)
 		order := h.Made.Order
 		doc, use, err := d.countUse(ctx, w, order)
@@ -117,6 +124,7 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 		}
 		return d.submit(ctx, a.Client, *doc)
 	}
+
 	return job.Answer{}, fmt.Errorf("%w: %s", ErrNotCovered, strings.Join(why, "; "))
 }
 
@@ -209,6 +217,7 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 	if err != nil {
 		return nil, 0, unavailable("%v; nothing was done", err)
 	}
+
 	terms := h.Order.Unverified()
 	if terms.Only.OwnSnapshots && w.Intent.Class == op.SnapshotDelete {
 		switch made, err := client.SnapshotOnRecord(ctx, d.cfg.Store, d.cfg.Clock, w.Seen.VMID, w.Intent.Params.Snapshot); {
@@ -218,11 +227,13 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 			w.snapshot = &made.Snapshot
 		}
 	}
+
 	unlock, err := d.lockRenewals(ctx, terms)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer unlock()
+
 	r, err := d.cfg.Book.Registry(ctx)
 	var renewals lineage
 	if err == nil {
@@ -231,6 +242,7 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 	if err != nil {
 		return nil, 0, unavailable("%v; nothing was done", err)
 	}
+
 	var doc signedop.Document
 	h, err = d.cfg.Book.orderJournal(order).Update(ctx, func(h History) (journal.Event, error) {
 		if h.Use(w.Nonce) > 0 {
@@ -245,6 +257,7 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 		if !d.cfg.Clock.Now().Before(terms.ExpiresAt) {
 			return nil, notCovered("it expired at " + terms.ExpiresAt.Format(time.RFC3339))
 		}
+
 		var err error
 		if doc, err = d.document(w, terms); err != nil {
 			return nil, notCovered(err.Error())
@@ -260,6 +273,7 @@ func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*sign
 	case err != nil:
 		return nil, 0, unavailable("the op can't be counted under its standing order: %v; nothing was done", err)
 	}
+
 	use := h.Use(w.Nonce)
 	if payload, err := doc.Encode(); err == nil && h.Uses[use-1].Document == op.DigestOf(payload) {
 		return &doc, use, nil

@@ -140,6 +140,7 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 	if err != nil {
 		return Shown{}, unavailable("%v", err)
 	}
+
 	now := d.cfg.Clock.Now()
 	doc := h.Order.Unverified()
 	s := Shown{
@@ -154,6 +155,7 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 	for _, l := range doc.Limits {
 		s.Limits = append(s.Limits, LimitLeft{l, renewals.left(h, l, now)})
 	}
+
 	record := recordOf(h, r)
 	switch {
 	case record.Voided != "":
@@ -173,6 +175,7 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 			s.State, s.Why = StateLater, "valid from "+doc.NotBefore.Format(time.RFC3339)
 		}
 	}
+
 	if d.cfg.Unreachable != nil && s.State != StateVoid && s.State != StateExpired {
 		s.Unreachable = d.cfg.Unreachable(doc.Client)
 	}
@@ -194,6 +197,7 @@ func (b *Book) PolicyEffects(ctx context.Context, at time.Time, before, after *g
 	if err != nil {
 		return nil, err
 	}
+
 	for _, l := range r.Orders {
 		h, err := b.History(ctx, l.Order)
 		if err != nil {
@@ -202,6 +206,7 @@ func (b *Book) PolicyEffects(ctx context.Context, at time.Time, before, after *g
 		if h.Made == nil || h.Made.At.After(at) || h.endsAt().Before(at) {
 			continue
 		}
+
 		c := gate.ChangeOfStandingOrder(at, before, after, h.Order)
 		if c == nil {
 			continue
@@ -210,6 +215,7 @@ func (b *Book) PolicyEffects(ctx context.Context, at time.Time, before, after *g
 		if renewals.whyReplaced(at).Exists() {
 			continue
 		}
+
 		verb := "allows more"
 		if c.Ends {
 			verb = "has ended"

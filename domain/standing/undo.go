@@ -51,6 +51,7 @@ func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ 
 	if a.Intent.Class != op.GuestDestroy || !slices.ContainsFunc(orders, History.hasUndo) {
 		return orders, false, nil
 	}
+
 	now := d.cfg.Clock.Now()
 	var withUndo, atOnce []History
 	for _, h := range orders {
@@ -64,6 +65,7 @@ func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ 
 	if a.OnlyUndo || len(atOnce) == 0 {
 		return withUndo, true, nil
 	}
+
 	own, err := d.ownGuest(ctx, a.Client, a.Own)
 	if err != nil {
 		return nil, false, err
@@ -72,6 +74,7 @@ func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ 
 	if err != nil {
 		return nil, false, unavailable("the target can't be read: %v; nothing was done", err)
 	}
+
 	doc := signedop.Document{Class: a.Intent.Class, Target: a.Intent.Target, Expect: signedop.ExpectSeen(a.Intent, a.Seen, false)}
 	for _, undo := range ordersNamingGuest(withUndo, doc, own, facts, now) {
 		atOnce = slices.DeleteFunc(atOnce, func(h History) bool { return !h.Made.At.After(undo.endsAt()) })
@@ -111,7 +114,8 @@ func (d *Desk) coverRemoval(ctx context.Context, a ClientOp, r request.Removal) 
 	if err != nil {
 		return none, err
 	}
-	if r.Keep != nil { // it may be newer than those of the call
+
+	if r.Keep != nil { // this keep may be newer than the call's keeps
 		a.Keeps = append(slices.Clip(a.Keeps), Kept{Keep: *r.Keep, Guest: r.Seen})
 	}
 	w := candidate{ClientOp: a, epoch: epoch, policy: r.Policy, facts: r.Facts, removal: &r.Document}
@@ -124,6 +128,7 @@ func (d *Desk) coverRemoval(ctx context.Context, a ClientOp, r request.Removal) 
 	} else {
 		w.noteOtherUses(orders)
 	}
+
 	h, found := w.orderFor(orders, d.cfg.Clock.Now())
 	if !found {
 		return none, fmt.Errorf("%w for %s", ErrNone, a.Client)
@@ -137,6 +142,7 @@ func (d *Desk) coverRemoval(ctx context.Context, a ClientOp, r request.Removal) 
 	if err := needsPeople(r.Seen); err != nil {
 		return none, err
 	}
+
 	doc, err := d.countRemoval(ctx, w, h.Made.Order)
 	if no, ok := errors.AsType[notCovered](err); ok {
 		return none, fmt.Errorf("%w: standing order %s: %s", ErrNotCovered, h.Made.Order.Short(), no)
@@ -167,10 +173,12 @@ func (d *Desk) countRemoval(ctx context.Context, w candidate, order op.Nonce) (s
 	case fresh != nil:
 		return *fresh, nil
 	}
+
 	doc, countedAt, err := d.countedDocument(ctx, order, use, w.Nonce)
 	if err != nil {
 		return doc, err
 	}
+
 	expect := w.removal.Expect
 	if expect.WritID == string(w.removal.SetAside) { // a container is about to get the mark of its stay
 		expect.WritID = string(doc.SetAside)
@@ -180,6 +188,7 @@ func (d *Desk) countRemoval(ctx context.Context, w candidate, order op.Nonce) (s
 	if !sameRemoval || now.Sub(countedAt) > reuseWithin {
 		return doc, notCovered("the removal was counted, but was interrupted, and is out of date by now")
 	}
+
 	record, err := d.cfg.Book.Record(ctx, order)
 	if err != nil {
 		return doc, unavailable("%v; nothing was done", err)

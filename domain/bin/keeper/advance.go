@@ -101,10 +101,12 @@ func (a *advance) run(ctx context.Context) error {
 		entry.woken = false // before the ledger is read, so that no wake is lost
 		a.wasQueued, entry.queuedFor = entry.queuedFor != nil, nil
 	})
+
 	for range maxSteps {
 		if err := a.gather(ctx); err != nil {
 			return err
 		}
+
 		step := bin.Next(a.guest, a.look, a.terms, a.cfg.Clock.Now())
 		switch {
 		case a.dropBorrowedLook(step):
@@ -119,6 +121,7 @@ func (a *advance) run(ctx context.Context) error {
 			a.hold(ctx, step)
 			return nil
 		}
+
 		if err := a.carryOut(a.inQueueBatch(ctx), step); err != nil && !errors.Is(err, bin.ErrOutdated) {
 			return err
 		}
@@ -153,6 +156,7 @@ func (a *advance) postpone(step bin.Step) bool {
 	_, releases := step.Event.(*bin.Released)
 	preparesRelease := step.Do == bin.Survey || step.Do == bin.FindBackup || step.Do == bin.Protect
 	needsOnlyLedger := step.Do == bin.Record && !needsClock(step.Event)
+
 	var until time.Time
 	switch entry := a.cachedGuest(stream); {
 	case a.urgency == refresh && (releases || preparesRelease):
@@ -168,6 +172,7 @@ func (a *advance) postpone(step bin.Step) bool {
 	default:
 		return false
 	}
+
 	if step.At.After(now) && step.At.Before(until) {
 		until = step.At
 	}
@@ -204,6 +209,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	if a.policy, err = a.cfg.Policies.Current(ctx); err != nil {
 		return refusal.Unavailable("the policy can't be read: %v", err)
 	}
+
 	l, now := &a.look, a.cfg.Clock.Now()
 	l.Plan = a.request.Plan()
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
@@ -212,6 +218,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	if l.Keep, err = a.keepInLateNo(ctx, &l.Op); err != nil {
 		return refusal.Unavailable("writ can't check whether it was declined: %v", err)
 	}
+
 	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
 		return err
 	}
@@ -225,6 +232,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	l.MarkedAt = g.MarkedAt
 	if l.MarkedAt.IsZero() && g.Order.SetAside != "" {
 		stay, err := a.LoadStay(ctx, a.request.Document())
@@ -235,6 +243,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 			l.MarkedAt = stay.SetAside.At
 		}
 	}
+
 	emptiesBin := g.State == bin.StateDue && g.Order.AtOnce
 	if g.InBin() && (g.State == bin.StateLeaving || emptiesBin) {
 		if l.FencedUntil, err = a.FencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
@@ -244,12 +253,14 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	if l.Guest != nil && l.Guest.Found {
 		l.Guest.Obstacles = a.obstacles(l.Guest.Observed)
 	}
+
 	l.Frozen = ""
 	if g.State == bin.StateDue {
 		if err := a.cfg.Frozen(ctx); err != nil {
 			l.Frozen = err.Error()
 		}
 	}
+
 	a.gatherTerms(now)
 	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
 }
@@ -260,6 +271,7 @@ func (a *advance) gatherService() {
 	if needsNone && a.cachedGuest(a.guest.Stream).backup != nil { // only an earlier policy has demanded a backup
 		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.backup, entry.retryAt = nil, time.Time{} })
 	}
+
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
 	l.Wanted = entry.readWanted
 	l.SeenAt = entry.seenAt
@@ -269,6 +281,7 @@ func (a *advance) gatherService() {
 	if !a.guest.IsOwedTime(l.Outage) {
 		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.counted = l.Outage.Until })
 	}
+
 	l.Halted = ""
 	if entry.pendingKeepOf == a.guest.Request {
 		l.Keep = op.CloneOf(entry.pendingKeep)
@@ -330,12 +343,14 @@ func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
 		a.unmark(ctx, step.Params)
 		return nil
 	}
+
 	if needsClock(step.Event) {
 		// A clock that was set forward would bring the day forward. And the next check for starts begins at the recorded time.
 		if err := a.cfg.Engine.CheckClock(a.withLook(ctx)); err != nil {
 			return refusal.Unavailable("can't confirm the time: %v", err)
 		}
 	}
+
 	err := a.record(ctx, step.Event)
 	if err == nil && step.Event.Type() == bin.TypeReleased {
 		return a.launch(ctx)
@@ -363,6 +378,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		*e.Head() = a.guestHeader(g.Request, a.epoch)
 		return a.appendGuest(ctx, g, e)
 	}
+
 	switch e := e.(type) {
 	case *bin.Kept:
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
@@ -394,6 +410,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if g.State != a.guest.State {
 		a.cfg.Desk.Recheck(g.Request) // it may end now
 	}

@@ -143,12 +143,14 @@ func (a *advance) backOff(s bin.Step) {
 			}
 			entry.clones = append(a.watch.listedOwners(a.look.Survey.Clones), a.look.Survey.UserVMIDs...)
 		}
+
 		seen := cmp.Or(a.look.Survey, a.look.Guest, new(bin.Seen))
 		entry.storages, entry.locked = storages, seen.HasTemporaryLock()
 		entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16)))
 		if by.After(now) && by.Before(entry.retryAt) {
 			entry.retryAt = by
 		}
+
 		if !entry.held {
 			entry.heldAt = now
 		}
@@ -274,10 +276,12 @@ func (k *Keeper) watchHost(ctx context.Context) {
 	if !due {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	starts, _ := k.cfg.Host.FollowStarts(ctx) // of the nodes that have answered
+	starts, _ := k.cfg.Host.FollowStarts(ctx) // after an error, these are the starts on the nodes that answered
 	guests, err := k.cfg.Host.GuestStates(ctx)
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, entry := range k.guestCache {
@@ -292,6 +296,7 @@ func (k *Keeper) watchHost(ctx context.Context) {
 			entry.retryAt = time.Time{}
 		}
 	}
+
 	if k.watch.starts == nil {
 		k.watch.starts = make(map[int]time.Time)
 	}

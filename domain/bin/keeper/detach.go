@@ -38,6 +38,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 	if k.cfg.Detacher == nil {
 		return false, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	stream := bin.StreamOf(d.Target)
@@ -47,6 +48,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 		return false, err
 	}
 	defer done()
+
 	a := &advance{Keeper: k, epoch: epoch, urgency: personActed}
 	if a.guest, err = k.Load(ctx, stream); err != nil || !a.guest.Removed() {
 		return false, err
@@ -54,6 +56,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 	if err := k.cfg.Desk.Halted(); err != nil {
 		return false, refusal.Unavailable("%s is in the recycle bin, and stays protected: %v", a.guest.Name(), err)
 	}
+
 	// The guest's lock keeps ops away, and with them new fences. The engine refuses it while a fence stands.
 	destroy := op.Intent{Class: op.GuestDestroy, Target: d.Target}
 	if busy := k.cfg.Engine.WhileIdle(ctx, destroy, func() { sent, err = a.detach(ctx, d) }); busy != nil {
@@ -63,11 +66,12 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 }
 
 func (a *advance) detach(ctx context.Context, d Detach) (sent bool, err error) {
-	a.finishDetach(ctx) // one that a crash has interrupted
+	a.finishDetach(ctx) // a crash may have interrupted an earlier detach
 	plan, err := a.cfg.Detacher.PlanDetach(ctx, d.Target, d.Drives)
 	if err != nil {
 		return false, refusal.Unavailable("can't look at %s: %v", a.guest.Name(), err)
 	}
+
 	g, outdated := a.guest, d.Digest != "" && d.Digest != plan.Seen.Digest
 	if g.Detaching == nil && (outdated || !g.Traps(plan)) {
 		return false, nil
@@ -75,22 +79,26 @@ func (a *advance) detach(ctx context.Context, d Detach) (sent bool, err error) {
 	if err := a.mayLift(ctx); err != nil {
 		return false, err
 	}
+
 	began := g.BeginDetach(journal.FitName(d.By), plan)
-	a.wakeNow() // for the case that this call can't finish. The append may take effect despite an error
+	a.wakeNow() // in case this call can't finish. The append may take effect despite an error
 	if err := a.record(ctx, began); errors.Is(err, bin.ErrOutdated) {
 		return false, refusal.Unavailable("%v", err).AdviseRetry()
 	} else if err != nil {
 		return false, err
 	}
+
 	// From here on, the protection must come back even if the caller has gone.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*hostTimeout)
 	defer cancel()
 	finish := sync.OnceFunc(func() { a.finishDetach(ctx) })
 	defer finish()
+
 	lifted, err := a.lift(ctx, plan.Seen)
 	if err != nil {
 		return false, refusal.Unavailable("the protection of %s could not be lifted: %v", g.Name(), err)
 	}
+
 	// A copy of the call that arrives after the protection is back is refused by the host.
 	d.Send(lifted.Digest, func(inTask bool) {
 		if inTask {

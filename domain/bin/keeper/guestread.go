@@ -51,6 +51,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 			err = refusal.Unavailable("can't look at %s: %v", g.Name(), err)
 		}
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	before := a.looks
@@ -61,6 +62,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 		return err
 	}
 	a.looks.noteGuest(seen.Observed, before)
+
 	decides := g.State.Active() && g.State != bin.StateLeaving && !a.look.AwaitsStop
 	if seen.Found && decides {
 		if err := a.checkStarts(ctx, seen); err != nil {
@@ -74,10 +76,12 @@ func (a *advance) read(ctx context.Context) (err error) {
 			}
 		}
 	}
+
 	if err := a.checkStorages(ctx, seen); err != nil {
 		return err
 	}
 	a.findStartObstacles(ctx, seen.Observed)
+
 	a.look.Guest, a.look.Survey = seen, nil
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.seenAt = seen.At

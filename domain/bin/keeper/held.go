@@ -60,6 +60,7 @@ func (k *Keeper) watchAvailability(ctx context.Context) {
 	if now.at.Sub(earlier.at).Abs() < availabilityEvery || !k.hasGuest((*guestEntry).isHeld) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	var err error
@@ -68,6 +69,7 @@ func (k *Keeper) watchAvailability(ctx context.Context) {
 	if h, ok := k.cfg.Host.(StorageHost); ok && !now.failed {
 		now.storages, _ = h.ActiveStorages(ctx) // after an error, the next read counts every storage as back
 	}
+
 	var guests map[int]host.ListedGuest
 	if k.hasGuest(func(entry *guestEntry) bool { return entry.locked }) {
 		guests, _ = k.cfg.Host.GuestStates(ctx) // the next call tries again
@@ -75,6 +77,7 @@ func (k *Keeper) watchAvailability(ctx context.Context) {
 	if h, ok := k.cfg.Host.(StorageProber); ok && !now.failed {
 		now.asked = k.askStorages(ctx, h)
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.watch.availability = now

@@ -34,10 +34,12 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 			}
 			e.Identity = bin.IdentityOf(seen)
 		}
+
 		_, err := k.recordKeep(ctx, epoch, g, e)
 		if err == nil {
 			break
 		}
+
 		now, unread := k.Load(ctx, g.Stream)
 		kept := now.State == bin.StateLeaving || now.State == bin.StateKept
 		if unread == nil && kept && now.Revoked >= g.Events {
@@ -51,6 +53,7 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 		}
 		g = now
 	}
+
 	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
 	if now, _ := k.advance(ctx, epoch, g.Stream, personActed); now.State == bin.StateGone {
@@ -82,12 +85,14 @@ const attemptTimeout = 5 * time.Second
 // The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
 // service dies in between, the next leader finds the void, and appends the keep.
 func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
-	// If this fails because the ledger is away, or an attempt is in flight that turns out to have no effect, none must follow.
+	// The keep can fail because the ledger is unreachable, or because of an attempt in flight that turns out to have no effect.
+	// Even then, no further attempt may follow.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.pendingKeep = op.CloneOf(e)
 		entry.pendingKeepOf = g.Request
 		entry.woken = true
 	})
+
 	request, err := k.cfg.Desk.Request(ctx, g.Request)
 	if err == nil {
 		err = request.Void(ctx, epoch, e.By, e.Reason)
@@ -95,6 +100,7 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	if err != nil {
 		return g, err
 	}
+
 	k.Wake(g.Stream)
 	switch o, err := k.loadOp(ctx, g.Request); {
 	case err != nil:
@@ -112,6 +118,7 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
 		return g, refusal.Refused(refusal.InFlight, "", "too late: enough people have signed, and its op has run")
 	}
+
 	// Any other op on the guest has either ended by now, or reads this stream after the keep.
 	err = k.whileKeeping(ctx, g.Order.Target, func() (err error) {
 		e.Header = k.guestHeader(g.Request, epoch)

@@ -100,6 +100,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	if !seen.Found || l.Unmarked || !inDoubt {
 		return nil
 	}
+
 	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-a.cfg.Engine.MaxClockSkew()))
 	for _, n := range nonces {
 		o, err := a.loadOp(ctx, n)
@@ -110,7 +111,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 		case o.Started.Class == op.GuestKeep:
 			l.Unmarked = true
 		default:
-			// The notes have no line that says it. Older versions always wrote both.
+			// No line in the notes records the autostart. Older versions always wrote both onboot and description.
 			sent, _ := url.ParseQuery(o.Launching.Request.Query)
 			if sent.Has("onboot") && !sent.Has("description") {
 				l.Autostart = true

@@ -23,10 +23,12 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	if !canBeHeld {
 		return guestEntry{}
 	}
+
 	a := &advance{Keeper: k, guest: g}
 	if err := a.gatherLedger(ctx); err != nil {
 		return guestEntry{why: op.Because(err.Error())}
 	}
+
 	now := k.cfg.Clock.Now()
 	step := bin.Next(g, a.look, a.terms, now)
 	if step.Do == bin.Idle || step.Routine {
@@ -35,6 +37,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	if k.seemsQueued(ctx, g, now) {
 		return guestEntry{queuedFor: k.lanesOf(ctx, g)}
 	}
+
 	switch found, _ := journal.LoadObstacle(ctx, k.cfg.Store, g.Request, g.At); {
 	case found.NeedsBackup:
 		return guestEntry{why: op.Because(found.Why), backup: &bin.Backup{At: found.At, Lacks: found.Why}}
@@ -47,6 +50,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	case now.Sub(g.At) < leaderGracePeriod:
 		return guestEntry{}
 	}
+
 	// The leader is gone, or is an older version, or couldn't record what it has found.
 	if lead.Leader == "" {
 		return guestEntry{held: true, why: op.Because("something is holding it back, and the ledger doesn't say what")}

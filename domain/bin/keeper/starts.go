@@ -24,18 +24,21 @@ func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
 	if err != nil {
 		return err
 	}
+
 	began := first.OffAt
 	if g.Began != nil && g.Began.Since.Before(began) { // under the order that this one replaces
 		began = g.Began.Since
 	}
+
 	at := targetOf(seen.Observed)
 	at.Node = cmp.Or(last.Node, at.Node)
 	seen.Started, err = a.cfg.Host.Started(ctx, at, g.StartsSince(last.SearchFrom(began, skew), skew))
 	requestedAgain := g.State == bin.StateEntering && first.OffAt.After(last.OffAt)
-	if errors.Is(err, host.ErrTasksMissing) && requestedAgain { // those people have looked at the guest
+	if errors.Is(err, host.ErrTasksMissing) && requestedAgain { // the people who requested it again have looked at the guest
 		at.Node, seen.Gap = cmp.Or(first.Node, at.Node), true
 		seen.Started, err = a.cfg.Host.Started(ctx, at, bin.StartsSince(first.OffAt, g.Order.NodeAhead, skew))
 	}
+
 	switch {
 	case errors.Is(err, host.ErrTasksMissing):
 		seen.HistoryLost = journal.FitText(err.Error())

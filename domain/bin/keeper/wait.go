@@ -64,6 +64,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 	if g.Began != nil {
 		w.Since = g.Began.Since
 	}
+
 	says := []string{g.Reason}
 	switch g.State { //nolint:exhaustive // the others have nothing to add
 	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
@@ -91,6 +92,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		}
 		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText())
 	}
+
 	join := func(texts ...string) string {
 		return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "; ")
 	}

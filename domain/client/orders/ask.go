@@ -41,6 +41,7 @@ func (d *Desk) withSpec(ctx context.Context, p preparation, ask func(request.Cal
 			return cant.String()
 		},
 	})
+
 	var no *request.RefusedError
 	switch {
 	case err == nil:
@@ -50,6 +51,7 @@ func (d *Desk) withSpec(ctx context.Context, p preparation, ask func(request.Cal
 	case cant.Exists():
 		return refused("%s", cant)
 	}
+
 	refusal := refused("people can't be asked: %v", no)
 	if no.Reason == string(gate.OutOfScope) && call.guest == nil && !call.in.About().GrantedByTopic {
 		refusal.Why += ". If the storage is newer than the policy, sudo writ setup offers to add a rule for all storages"

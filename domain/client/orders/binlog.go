@@ -122,6 +122,7 @@ func (d *Desk) eventsOfStay(ctx context.Context, guest op.Target, id op.Nonce) (
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
 			break
 		}
+
 		var e bin.Event
 		if err == nil {
 			e, err = bin.Decode(rec.Type, rec.Data)
@@ -129,6 +130,7 @@ func (d *Desk) eventsOfStay(ctx context.Context, guest op.Target, id op.Nonce) (
 		if err != nil {
 			return nil, err
 		}
+
 		switch e := e.(type) {
 		case *bin.Ordered:
 			within = e.SetAside == id
@@ -150,6 +152,7 @@ func (d *Desk) describe(e bin.Event, reader Reader) string {
 		}
 		return withReason(text, obstacle)
 	}
+
 	switch e := e.(type) {
 	case *bin.Began:
 		return "the guest now waits until " + text.Minute(e.Day)

@@ -25,10 +25,12 @@ func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
 	if len(p.call.seen.MACs) == 0 && p.call.kept == nil && (!p.call.by.Page || p.verdict.cover != nil) {
 		p.verdict = verdict{why: op.Because(withoutNetworkCard)}
 	}
+
 	requests, recycles := d.cfg.Requests.(recycler)
 	if force := p.order.Intent.Params.Force; !recycles || force == nil || !*force || p.call.seen.Status != "running" {
 		return d.askPeople(ctx, p)
 	}
+
 	// Like the host, check the removal first: a refused call must leave the container running.
 	err := d.withSpec(ctx, p, func(by request.Caller, spec request.Spec) (err error) {
 		recycles, err = requests.WouldRecycle(ctx, by, spec)
@@ -40,6 +42,7 @@ func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
 	if !recycles {
 		return d.askPeople(ctx, p)
 	}
+
 	ctx = host.HandOn(ctx, nil) // that look shows the container running
 	if p.call.after, err = d.stopForRemoval(ctx, p.call); err != nil {
 		return err
@@ -47,6 +50,7 @@ func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
 	if p.call.after != "" {
 		p.verdict = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(p.call.after))}
 	}
+
 	p.order = new(*p.order)
 	p.order.Intent.Params.Force = nil
 	return afterStop(d.askPeople(ctx, p), p.call.after)
@@ -71,10 +75,12 @@ func (d *Desk) stopForRemoval(ctx context.Context, call opCall) (op.Nonce, error
 	if call.by.PassStop == nil { // after a crash, the caller's right to stop the guest can't be checked
 		return "", refused("writ was interrupted before it stopped the container: repeat the call")
 	}
+
 	stop := op.Intent{Class: op.GuestStop, Target: call.in.Target}
 	if passed, err := call.by.PassStop(stop); passed || err != nil {
 		return "", err
 	}
+
 	call.by.OnRefusal = nil // the removal's refusal is recorded
 	t, err := d.Order(ctx, call.by, stop)
 	if no, ok := errors.AsType[*RefusedError](err); ok {
@@ -82,12 +88,14 @@ func (d *Desk) stopForRemoval(ctx context.Context, call opCall) (op.Nonce, error
 	} else if err != nil {
 		return "", err
 	}
+
 	if err := d.awaitPrepared(ctx, t.Order.Nonce); err != nil {
 		return "", err
 	}
 	if d.task(ctx, t.Order).Phase == Running {
 		d.cfg.Engine.Wait(ctx, t.Order.Nonce)
 	}
+
 	switch t, err = d.Task(ctx, call.by.Client, t.Order.UPID); {
 	case err != nil:
 		return "", err

@@ -191,6 +191,7 @@ func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Conditio
 		return j.whySeedInUse(ctx, l.Client, cond)
 	case MayUnprotect, SoleUser, NeverStarted:
 	}
+
 	seen, err := j.Host.ReadDisk(ctx, op.Target{Node: cond.Node, Guest: &cond.Guest}, cond.Disk)
 	switch {
 	case err != nil:
@@ -200,6 +201,7 @@ func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Conditio
 	case l.Seen.Found && l.Seen.Digest != seen.Digest:
 		return op.Obstacle{}, errors.New("its configuration is being changed")
 	}
+
 	l.Seen = seen
 	l.Own, err = j.Book.Own(ctx, l.Client, seen)
 	switch {
@@ -229,6 +231,7 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 		owns, err = j.Book.Owns(ctx, l.Client, l.Seen.VMID, l.Own.Task())
 		protects = owns.Protection
 	}
+
 	switch {
 	case !l.Seen.Protection && protects:
 		return op.Obstacle{}, j.recordProtection(ctx, *l, false) // others have taken it off
@@ -237,6 +240,7 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 	case err != nil:
 		return op.Obstacle{}, err
 	}
+
 	if why := op.Because(j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest})); why.Exists() && !protects {
 		return op.Obstacle{}, &UnavailableError{Why: why.String()}
 	}
@@ -244,10 +248,12 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 	if err := j.CheckFences(ctx, l.Seen.VMID); err != nil {
 		return op.Obstacle{}, &UnavailableError{Why: err.Error()}
 	}
+
 	if protects {
 		l.Unprotects = true
 		return op.Obstacle{}, nil
 	}
+
 	// The recycle bin can protect a guest without changing anything else, so the digest alone doesn't rule it out.
 	if l.Own != nil || j.InBin(ctx, l.Seen.VMID) {
 		return op.Because(cond.Why), nil
@@ -274,16 +280,19 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 	case len(disk.Users) > 0:
 		return op.Becausef("delete: the same disk is in use as %s: leave it out, and the source stays", strings.Join(disk.Users, ", ")), nil
 	}
+
 	hasNoOwner := disk.VMID == 0
 	belongsToForeignGuest := disk.VMID == l.Seen.VMID && l.Own == nil
 	if cond.Fact == SoleUser && (hasNoOwner || belongsToForeignGuest) {
 		return op.Obstacle{}, nil // the host deletes it only after it has made the copy
 	}
+
 	if l.Own != nil && disk.VMID == l.Seen.VMID {
 		owns, err := j.Book.Owns(ctx, l.Client, l.Seen.VMID, l.Own.Task())
 		if err != nil {
 			return op.Obstacle{}, err
 		}
+
 		made := slices.Contains(owns.Disks, disk.ID)
 		safe := cond.Fact == SoleUser
 		if made && !safe { // otherwise another guest may have left the disk behind, or people may have attached it
@@ -296,6 +305,7 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 				return why, err
 			}
 		}
+
 		if made && safe {
 			l.Deletes = append(l.Deletes, disk.ID)
 		}

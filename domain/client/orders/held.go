@@ -59,10 +59,12 @@ func (d *Desk) holdOn(ctx context.Context, call opCall) (*hold, error) {
 	if !bin.CanBeHeld(call.in) {
 		return nil, nil //nolint:nilnil // there is none
 	}
+
 	waits, err := d.streamsAtRisk(ctx, call)
 	if err != nil {
 		return nil, unavailable("the record of waiting guests can't be read: %v; nothing was done", err)
 	}
+
 	for _, g := range waits {
 		held := g.Holds(call.seen)
 		if call.in.Target.Guest == nil {
@@ -75,6 +77,7 @@ func (d *Desk) holdOn(ctx context.Context, call opCall) (*hold, error) {
 		if !held {
 			continue
 		}
+
 		since, err := g.HeldSince(ctx, d.cfg.Store)
 		if err != nil {
 			return nil, unavailable("the record of %s can't be read: %v; nothing was done", g.Name(), err)

@@ -50,12 +50,14 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 			return "", unavailable("%v; nothing was done", err)
 		}
 	}
+
 	if err := in.Check(); err != nil {
 		return "", refused("%v", err)
 	}
 	if err := d.checkBinUntouched(ctx, in); err != nil {
 		return "", by.visibleError(in, err)
 	}
+
 	t, err := d.Order(ctx, by, in)
 	if err == nil {
 		err = d.awaitPrepared(ctx, t.Order.Nonce)
@@ -66,6 +68,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	if t.namesOthers && by.isLimited() {
 		t = t.WithoutOthers()
 	}
+
 	switch {
 	case err != nil:
 		return "", err
@@ -78,6 +81,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	case !t.awaitsCall:
 		return "", &WaitsError{Link: d.cfg.Link(t.Order.Nonce)}
 	}
+
 	if err := d.checkKeptUntouched(ctx, by, in, t.Order.Nonce); err != nil {
 		return "", by.visibleError(in, err)
 	}
@@ -113,12 +117,14 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 			return refused("%s is in the recycle bin: keep it first (writ keep %d)", g.Name(), vmid)
 		}
 	}
+
 	if why := op.Because(d.cfg.Engine.Protects(in.Target)); why.Exists() && c.Topic == class.Unprotection && in.Target.Guest != nil {
 		return unavailable("%s", why)
 	}
 	if c.Topic == class.DiskReassign {
 		return d.checkDiskNotShared(ctx, in.Target, cmp.Or(c.Form.Get("disk"), c.Form.Get("volume")))
 	}
+
 	if !reachesStorages(c) || d.cfg.Recycled == nil {
 		return nil
 	}
@@ -128,6 +134,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 	} else if recycled == nil {
 		return unavailable("the recycle bin can't be read at the moment: nothing was done, try again")
 	}
+
 	ctx = d.cfg.Calls.ReadOnce(ctx) // the guests share jobs and storages
 	for _, vmid := range slices.Sorted(maps.Keys(recycled)) {
 		switch why, err := d.takesFrom(ctx, c, *recycled[vmid]); {
@@ -219,10 +226,12 @@ func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (op.Obstac
 	if g.Order.Target.Guest == nil {
 		return op.Obstacle{}, nil
 	}
+
 	storages, err := d.storagesAtRisk(ctx, c, g.Order.Target.Owner())
 	if err != nil {
 		return op.Obstacle{}, unavailable("%s is or was in the recycle bin, and its retention can't be read: %v; nothing was done", g.Name(), err)
 	}
+
 	for _, storage := range storages {
 		if storage == "" {
 			return op.Because("the job could prune its backups in a place that can't be listed: give the job a storage"), nil
@@ -234,6 +243,7 @@ func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (op.Obstac
 					"Try again when the storage is enabled and online, or make this change on a node",
 				g.Name(), err)
 		}
+
 		for _, v := range held {
 			if why := takenBy(c, v); why.Exists() {
 				return why, nil

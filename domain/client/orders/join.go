@@ -23,6 +23,7 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, call *opCall) (Task, clien
 	if err != nil {
 		return Task{}, meaning, err
 	}
+
 	// Record calls this again if another event was appended first. Only the last result counts.
 	err = d.cfg.Book.Record(ctx, call.by.Client, func(h *client.History) (client.Event, error) {
 		now := d.cfg.Clock.Now()
@@ -40,6 +41,7 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, call *opCall) (Task, clien
 	if decided.rejection != nil {
 		return Task{}, meaning, decided.rejection
 	}
+
 	call.refusal, call.askedAt, call.declined = earlier.refusal, earlier.askedAt, earlier.declined
 	if ordered, isNew := decided.event.(*client.Ordered); isNew {
 		return d.taskOfNewOrder(ctx, ordered), meaning, nil
@@ -76,6 +78,7 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 		if !call.matches(o) || o.Needless != call.needless {
 			continue
 		}
+
 		before := d.task(ctx, o)
 		switch {
 		case before.isForEarlierGuest(m), before.isForEarlierRun(call.seen, now):
@@ -97,7 +100,8 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 		case !call.repeats(before):
 			overtaken = overtaken || !before.untried
 			if before.isWithPeople(now) {
-				p.askedAt = later(p.askedAt, before.askedAt) // other options don't get a call past people, under a standing order that they knew
+				// Changing a call's options must not bypass the approvers through a standing order that they already knew.
+				p.askedAt = later(p.askedAt, before.askedAt)
 			}
 			continue
 		case before.untried:
@@ -105,6 +109,7 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			p.offer(before)
 			continue
 		}
+
 		if before.isWithPeople(now) {
 			p.refusal = call.refusalAfter(before, now)
 			p.askedAt = later(p.askedAt, before.askedAt)

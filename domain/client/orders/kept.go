@@ -57,10 +57,12 @@ func (d *Desk) keepsOf(ctx context.Context, call opCall) (keeps []standing.Kept,
 	if target.Owner() == 0 {
 		return nil, nil
 	}
+
 	g, err := d.loadGuest(ctx, target.Owner())
 	if err != nil {
 		return nil, err
 	}
+
 	guest := call.seen
 	if target.Guest == nil {
 		volume, err := bin.Load(ctx, d.cfg.Store, bin.StreamOf(target))
@@ -70,6 +72,7 @@ func (d *Desk) keepsOf(ctx context.Context, call opCall) (keeps []standing.Kept,
 		if k := bin.Covering(volume.Keeps, bin.Identity{}); k != nil {
 			keeps = append(keeps, standing.Kept{Keep: *k})
 		}
+
 		if len(g.Keeps) == 0 && !g.InBin() {
 			return keeps, nil
 		}
@@ -77,6 +80,7 @@ func (d *Desk) keepsOf(ctx context.Context, call opCall) (keeps []standing.Kept,
 			return nil, err
 		}
 	}
+
 	k, err := d.keepCovering(ctx, call.by.Client, g, guest)
 	if k != nil {
 		keeps = append(keeps, standing.Kept{Keep: *k, Guest: guest})

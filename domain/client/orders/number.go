@@ -27,11 +27,13 @@ func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 	if err != nil || !g.Removed() {
 		return err
 	}
+
 	if g.State == bin.StateDestroying {
 		brief, cancel := context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, soon))
 		defer cancel()
 		d.cfg.Engine.Wait(brief, g.Request)
 	}
+
 	seen, err := d.cfg.Host.ReadGuest(ctx, g.Order.Target)
 	if err != nil {
 		return unavailable("the guest that has the number can't be read: %v; nothing was done", err)
@@ -46,19 +48,23 @@ func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 			return unavailable("number %d was in the recycle bin, and writ can't check whether it is free: %v", vmid, refreshErr)
 		}
 	}
+
 	if g.RemovedBy != by.Client {
 		return nil // the host says that the number is taken
 	}
+
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: by.Client, ReadsAll: true}, g.Request)
 	if err != nil {
 		return unavailable("number %d is in the recycle bin, and its state can't be read: %v", vmid, err).AdviseRetry()
 	} else if r.Wait == nil {
 		return unavailable("number %d is in the recycle bin, and its request has just changed; try again", vmid)
 	}
+
 	reusable, err := d.cfg.Host.MayReuseVMID(ctx, vmid)
 	if err != nil {
 		return unavailable("number %d is in the recycle bin, and the datacenter's options can't be read: %v", vmid, err)
 	}
+
 	var advice string
 	switch {
 	case !reusable: // destroying the guest early would be of no use
@@ -72,6 +78,7 @@ func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 			return err
 		}
 	}
+
 	// A replace under a fixed number is often an accident, which this error catches. So it offers the way back first.
 	if g.State != bin.StateDestroying && seen.Found {
 		advice = fmt.Sprintf("If you still need it, keep it: writ keep %d. If not, %s", vmid, strings.ToLower(advice[:1])+advice[1:])
@@ -86,6 +93,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 	if err != nil {
 		return "", unavailable("the call can't be put on record: %v; nothing was done", err)
 	}
+
 	switch o := t.Order; {
 	case t.untried:
 		_, err = d.cfg.Requests.Make(ctx, request.Caller{Name: by.Client, HostUser: by.user(), Tool: true}, request.Spec{
@@ -101,6 +109,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 		if err != nil { // the client gets no task, so the order must end here
 			_ = d.recordRefusal(ctx, o, err.Error()) // otherwise it times out
 		}
+
 		switch no, ok := errors.AsType[*request.RefusedError](err); {
 		case ok && no.Reason == string(gate.OutOfScope): // its lines for the policy wouldn't survive in a tool's error
 			return fmt.Sprintf("Take another number, because no role may destroy it at once "+
@@ -113,6 +122,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 	case t.Phase == Ended:
 		return "Take another number. The request to destroy it at once has ended: " + t.Exit, nil
 	}
+
 	return "Try again once people have approved to destroy it at once: " + d.cfg.Link(t.Order.Nonce), nil
 }
 

@@ -21,6 +21,7 @@ func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) (
 	if d.cfg.Nonces == nil {
 		return nil, nil
 	}
+
 	var tasks []Task
 	for _, pending := range d.pendingCalls() {
 		if len(tasks) < mostOpen && match(pending.order) {
@@ -29,6 +30,7 @@ func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) (
 			}
 		}
 	}
+
 	for _, state := range []request.State{request.StateOpen, request.StateWithdrawn, request.StateSubmitted, request.StateExpired} {
 		all, err := d.ordersInState(ctx, state, match)
 		if err != nil {
@@ -50,11 +52,13 @@ func (d *Desk) ordersInState(ctx context.Context, state request.State, match fun
 	if open {
 		most = mostOpen
 	}
+
 	for q := (request.Query{State: state, Limit: request.MaxPage}); ; {
 		page, next, err := d.cfg.Nonces(ctx, q)
 		if err != nil {
 			return nil, err
 		}
+
 		for _, n := range page {
 			o, err := d.originOf(ctx, n)
 			if err != nil {
@@ -64,11 +68,13 @@ func (d *Desk) ordersInState(ctx context.Context, state request.State, match fun
 			if o.order == nil || !noteworthy || !match(o.order) {
 				continue
 			}
+
 			all = append(all, o.order)
 			if len(all) == most {
 				return all, nil
 			}
 		}
+
 		q.After = next
 		if next == "" || !open {
 			return all, nil
@@ -90,6 +96,7 @@ func (d *Desk) originOf(ctx context.Context, n op.Nonce) (origin, error) {
 	if known {
 		return o, nil
 	}
+
 	r, err := request.Load(ctx, d.cfg.Store, n)
 	_, corrupt := errors.AsType[*op.CorruptStreamError](err)
 	missing := err == nil && r.State == ""
@@ -103,6 +110,7 @@ func (d *Desk) originOf(ctx context.Context, n op.Nonce) (origin, error) {
 	if err != nil {
 		return o, err
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.origins) >= maxCached {

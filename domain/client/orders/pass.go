@@ -23,6 +23,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	if d.cfg.WithoutApproval == nil || !slices.Contains(gate.PowerClasses(), in.Class) {
 		return false, nil
 	}
+
 	allowed, err := d.cfg.WithoutApproval(ctx, in)
 	switch {
 	case err != nil:
@@ -32,6 +33,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	case !d.cfg.Engine.Leadership().Leads:
 		return false, nil // only the leader knows what tools have just seen and made
 	}
+
 	// The rest needs the record, and so does an order. Without the ledger, callers must learn that soon.
 	brief, cancel := context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, recordWait))
 	defer cancel()
@@ -39,6 +41,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	if err != nil || !allowed {
 		return false, err
 	}
+
 	read := d.cfg.PeekGuest
 	if g.IsHeld() {
 		read = d.cfg.Host.ReadGuest // its status shows whether people have kept it
@@ -51,6 +54,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	if !seen.Found || seen.Node != in.Target.Node {
 		return false, nil
 	}
+
 	ctx, cancel = context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, recordWait))
 	defer cancel()
 	call := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}

@@ -152,11 +152,13 @@ func (d *Desk) resume(pending pendingCall) {
 	if now := d.cfg.Clock.Now(); !lead.Leads || (now.Before(pending.retryAt) && pending.isAwaited(now)) {
 		return
 	}
+
 	d.inBackground(pending.order, func(ctx context.Context) error {
 		o, p, err := d.reread(ctx, pending.order) // it may have ended just before this goroutine began
 		if err != nil {
 			return err
 		}
+
 		pending = pending.withRecord(o, p.delay)
 		now := d.cfg.Clock.Now()
 		left := pending.since.Add(client.CallTimeout).Sub(now)
@@ -170,6 +172,7 @@ func (d *Desk) resume(pending pendingCall) {
 		case !awaited, pending.by.Client == "", lead.Suspended != nil:
 			return nil //nolint:nilerr // its status names a halt
 		}
+
 		return d.try(ctx, pending, min(left, prepareTime), func(ctx context.Context) error {
 			call, m, err := d.rereadCall(ctx, pending)
 			if err != nil {

@@ -134,6 +134,7 @@ func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall
 			return call, m, refused("guest %d %s since this call: repeat the call if it is still wanted", o.Guest.VMID, change)
 		}
 	}
+
 	if call.kept, err = d.keepOf(ctx, call); err != nil {
 		return call, m, err
 	}
@@ -143,11 +144,12 @@ func (d *Desk) rereadCall(ctx context.Context, pending pendingCall) (call opCall
 	if call.held, err = d.holdOn(ctx, call); err != nil {
 		return call, m, err
 	}
+
 	var created time.Time
 	err = d.cfg.Book.Read(ctx, o.Client, func(h *client.History) {
 		now := d.cfg.Clock.Now()
 		m = call.meaningIn(h, now)
-		earlier := d.findPrecedent(ctx, call, h, m, now) // a retry must not get past people who were asked for the same
+		earlier := d.findPrecedent(ctx, call, h, m, now) // a retry must not bypass people who were asked to approve the same call
 		call.refusal, call.askedAt, call.declined = earlier.refusal, earlier.askedAt, earlier.declined
 		created, _ = h.Begun(o.Intent.Target.Owner())
 	})
@@ -190,6 +192,7 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 	if !task.untried && task.Phase != Waiting {
 		return nil
 	}
+
 	call.askedAt = later(call.askedAt, task.askedAt)
 	if o.Intent.Class == op.SnapshotDelete { // for a rotation
 		ctx = host.HandOn(ctx, call.look)
@@ -203,6 +206,7 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 	case call.refusal.Exists() && v.cover == nil: // a cover comes from a standing order that people have signed since
 		return refused("%s", call.refusal)
 	}
+
 	ctx = host.HandOn(ctx, call.look)
 	p := preparation{call: call, order: o, meaning: m, verdict: v}
 	if o.Intent.Class == op.GuestDestroy && call.seen.Type == op.LXC {

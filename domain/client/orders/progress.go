@@ -47,10 +47,12 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	if p := d.cachedProgress(o); p.final {
 		return p, nil
 	}
+
 	call := *o
 	if d.isPreparing(o.Nonce) { // a refused call is being judged again; check before the read, as it may become a request
 		call.Refused = nil
 	}
+
 	var in request.Streams
 	var err error
 	if o.Needless { // it has no other stream
@@ -58,6 +60,7 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	} else if in, err = (request.Loader{Store: d.cfg.Store}).Load(ctx, o.Nonce); err != nil {
 		return progress{}, err
 	}
+
 	in.Call = &call
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
@@ -70,6 +73,7 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 			return p, err
 		}
 	}
+
 	if in.Op.Launching != nil {
 		p.endedAt = in.Op.Since
 	}
@@ -80,6 +84,7 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	if in.Op.Started != nil && s.StandingOrder != "" {
 		p.endedAt = cmp.Or(p.task.recycledAt, p.endedAt)
 	}
+
 	// While its request is open, a void order can still enter its guest's stream.
 	waitIsOver := in.Request.State != request.StateOpen && (s.Guest == "" || !s.Guest.Active())
 	p.final = s.Outcome == request.OutcomeSucceeded || (in.Op.Spent() && waitIsOver)

@@ -157,10 +157,12 @@ func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, 
 		if err != nil || vmid < op.MinVMID || vmid > op.MaxVMID {
 			continue
 		}
+
 		at, found, err := d.cfg.Host.FindGuest(ctx, vmid)
 		if err == nil && !found {
 			continue
 		}
+
 		var seen op.Observed
 		if err == nil {
 			seen, err = d.cfg.Host.ReadGuest(ctx, at)
@@ -171,6 +173,7 @@ func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, 
 		if why, err := kept(ctx, seen); why.Exists() || err != nil {
 			return why, err
 		}
+
 		guest := client.GuestOf(seen)
 		var m client.Meaning
 		var used bool
@@ -184,6 +187,7 @@ func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, 
 		if used && m.Verdict != client.Means {
 			return op.Becausef("guest %d: %s", vmid, m.Why), nil
 		}
+
 		other, err := d.otherUse(ctx, opCall{by: Caller{Client: name}, in: in}, "", guest, m)
 		if err != nil {
 			return op.Obstacle{}, err

@@ -29,6 +29,7 @@ func (d *Desk) orderStanding(ctx context.Context, call opCall, o *client.Order, 
 	if err != nil {
 		return verdict{}, err
 	}
+
 	switch held, err := d.holdOn(ctx, call); {
 	case err != nil:
 		return verdict{}, err
@@ -37,6 +38,7 @@ func (d *Desk) orderStanding(ctx context.Context, call opCall, o *client.Order, 
 	case call.in.About().NoStandingOrders:
 		return verdict{why: whyKept(newest(keeps))}, nil
 	}
+
 	if call.in.Class == op.VolumeDelete {
 		// Files such as cloud-init images only have their guest's number somewhere in their names.
 		collect := func(ctx context.Context, seen op.Observed) (op.Obstacle, error) {
@@ -50,6 +52,7 @@ func (d *Desk) orderStanding(ctx context.Context, call opCall, o *client.Order, 
 			return verdict{why: cmp.Or(whyKept(newest(keeps)), why)}, err
 		}
 	}
+
 	return d.tryStanding(ctx, call, o, m, keeps)
 }
 
@@ -59,6 +62,7 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 		Client: call.by.Client, Address: call.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: call.seen, Since: call.askedAt, Keeps: keeps,
 		Click: call.by.clicks() && call.in.Class == op.GuestDestroy, CalledAt: call.delayedSince, Declined: call.declined,
 	}
+
 	warning, inDoubt := "", m.Verdict != client.Means
 	if call.guest != nil {
 		other, err := d.otherUse(ctx, call, o.Nonce, *call.guest, m)
@@ -75,6 +79,7 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 			}
 		}
 	}
+
 	if inDoubt {
 		snapshotAt, err := d.lastSnapshot(ctx, call)
 		if err != nil {
@@ -84,10 +89,12 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 		a.OnlyRotation = !snapshotAt.IsZero() && (a.DestroyedHere == nil || snapshotAt.After(*a.DestroyedHere))
 		inDoubt = !a.OnlyRotation
 	}
+
 	a.OnlyUndo = inDoubt
 	if d.cfg.Standing == nil || (inDoubt && !a.Click) {
 		return verdict{why: whyAsked(standing.ErrNone, keeps, warning)}, nil
 	}
+
 	// Signers of standing orders have agreed to deleting snapshots, but not to breaking a replication for that. Some tools send
 	// force with every call, and a healthy snapshot goes without it.
 	unforced := o.Intent.Class == op.SnapshotDelete && o.Intent.Params.Force != nil
@@ -97,6 +104,7 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 	if m.Own != nil {
 		a.Own = &standing.OwnGuest{Stream: m.Own.Stream, Revision: m.Own.Revision}
 	}
+
 	answer, err := d.cfg.Standing.Order(ctx, a)
 	var notReady *standing.NotReadyError
 	var undo *standing.UndoError

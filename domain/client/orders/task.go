@@ -196,6 +196,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 	if err := d.cfg.Book.Read(ctx, clientName, func(h *client.History) { before = h.OrdersOn(at) }); err != nil {
 		return unavailable("%v", err)
 	}
+
 	for _, o := range before {
 		if err := d.awaitPrepared(ctx, o.Nonce); err != nil {
 			return err
@@ -203,6 +204,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 		if phase := d.task(ctx, o).Phase; phase == Ended || phase == Preparing {
 			continue
 		}
+
 		seen, err := d.cfg.Host.ReadGuest(ctx, o.Intent.Target)
 		if err != nil {
 			return unavailable("the guest that has the number can't be read: %v", err)
@@ -210,6 +212,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 		if seen.Found {
 			return nil // so the host makes no other one
 		}
+
 		const reason = "its guest is gone, and the next one gets the number"
 		_, err = d.cfg.Requests.Withdraw(engine.AsOwnVoid(ctx), request.Caller{Name: clientName}, o.Nonce, reason)
 		var begun *request.RefusedError

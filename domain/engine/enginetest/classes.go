@@ -12,6 +12,7 @@ func Classes() []Class {
 	volume := Class{ByAnyTask: true, marks: true, HalfWay: Done, reacts: idlesDone, look: lookAtVolume}
 	running := map[State]string{Done: "running"}
 	stop := Class{ByOKStatus: true, status: map[State]string{Half: "running", Done: "stopped"}, reacts: idlesDone, look: lookAtStop}
+
 	all := map[op.Class]Class{
 		op.GuestDestroy: {
 			Guarded: true, ByState: true, marks: true, reacts: map[State]Reaction{Done: Refuses, Half: Acts},
@@ -40,12 +41,14 @@ func Classes() []Class {
 		op.BackupProtect:  {ByState: true, reacts: map[State]Reaction{Done: Idles}, look: lookAtNotes},
 		op.GuestKeep:      {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
 	}
+
 	classes := make([]Class, 0, len(all))
 	for _, name := range optest.Classes() {
 		c, known := all[name]
 		if !known {
 			panic("add class " + string(name) + " to the map in domain/engine/enginetest/classes.go")
 		}
+
 		c.Class = name
 		if c.HalfWay == 0 {
 			c.HalfWay = Half

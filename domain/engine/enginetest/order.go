@@ -46,6 +46,7 @@ func Policy(tb testing.TB) *gate.Policy {
 	tb.Helper()
 	public := signer(tb).Key().Public
 	on := gate.On{VMIDs: []string{"100-199"}, Storages: []string{"tank"}}
+
 	var signed, benign []op.Class
 	for _, c := range op.Orderable() {
 		if c.Benign() {
@@ -54,6 +55,7 @@ func Policy(tb testing.TB) *gate.Policy {
 			signed = append(signed, c)
 		}
 	}
+
 	p, err := gate.Compile(gate.PolicyDocument{
 		Version: 1,
 		People: map[string]gate.Person{"alice": {Keys: []gate.Key{{
@@ -149,6 +151,7 @@ func Aim(c op.Class, doc *signedop.Document, seen *op.Observed) {
 			Pool: &op.PoolSeen{Pool: pool, Size: 1 << 40, Members: []string{"/dev/sdb", "/dev/sdc"}, Storages: []string{"tank"}},
 		}
 	}
+
 	doc.Params = optest.Params(c, doc.Target, map[string]string{"snapshot": "before", "archive": archive, "storage": "local-lvm"})
 	if c == op.StorageWipe {
 		doc.Params.CleanupConfig = &yes
@@ -209,6 +212,7 @@ func (o Order) Seen(s State) op.Observed {
 			seen.Found, seen.Pool = false, nil
 		}
 	}
+
 	status := o.Class.status[s]
 	if status != "" {
 		seen.Status = status

@@ -109,6 +109,7 @@ func (s Suite) badForm(t *testing.T) {
 		change(&events[1])
 		return events
 	}
+
 	twice := event()
 	cases := []struct {
 		name   string
@@ -129,6 +130,7 @@ func (s Suite) badForm(t *testing.T) {
 			e.Data, e.Metadata = make([]byte, eventstore.MaxEventBytes/2), make([]byte, eventstore.MaxEventBytes/2+1)
 		})},
 	}
+
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := f.Append(f.ctx, c.stream, eventstore.NoStream(), c.events...)
@@ -163,6 +165,7 @@ func (s Suite) bytesKept(t *testing.T) {
 	contents := [][2][]byte{
 		{nil, nil}, {{}, {}}, {every, nil}, {nil, every}, {every, every}, {{0}, {0}}, {[]byte(`{"a":1.0,"a":2}`), []byte(" {} ")},
 	}
+
 	want := make(map[eventstore.StreamID][]eventstore.Proposed)
 	for _, n := range names {
 		for i, c := range contents {
@@ -177,6 +180,7 @@ func (s Suite) bytesKept(t *testing.T) {
 			want[f.stream(n)] = append(want[f.stream(n)], e)
 		}
 	}
+
 	for stream, events := range want {
 		f.holds(t, stream, events...)
 	}
@@ -189,6 +193,7 @@ func (s Suite) ownSlices(t *testing.T) {
 	kept := e
 	kept.Data, kept.Metadata = bytes.Clone(e.Data), bytes.Clone(e.Metadata)
 	f.add(t, stream, eventstore.NoStream(), e)
+
 	spoil := func(data, metadata []byte) {
 		for _, b := range [][]byte{data, metadata} {
 			for i := range b {
@@ -196,6 +201,7 @@ func (s Suite) ownSlices(t *testing.T) {
 			}
 		}
 	}
+
 	spoil(e.Data, e.Metadata)
 	f.holds(t, stream, kept)
 	for _, r := range f.read(t, stream, 0) {
@@ -204,11 +210,13 @@ func (s Suite) ownSlices(t *testing.T) {
 	for _, r := range f.readAll(t, eventstore.Cursor{}, f.mine()) {
 		spoil(r.Data, r.Metadata)
 	}
+
 	head, err := f.Head(f.ctx, stream)
 	if err != nil {
 		t.Fatal(err)
 	}
 	spoil(head.Data, head.Metadata)
+
 	for n, err := range f.Subscribe(f.ctx, eventstore.Cursor{}, f.mine()) {
 		if err != nil {
 			t.Fatal(err)
@@ -218,6 +226,7 @@ func (s Suite) ownSlices(t *testing.T) {
 			break
 		}
 	}
+
 	f.holds(t, stream, kept)
 }
 
@@ -262,12 +271,14 @@ func (s Suite) reopening(t *testing.T) {
 	if s.Reopen == nil {
 		t.Skip("the store isn't durable")
 	}
+
 	f := s.open(t)
 	id := f.LedgerID()
 	var want []eventstore.Recorded
 	first := several(3)
 	answer := f.add(t, f.stream("first"), eventstore.NoStream(), first...)
 	want = append(want, f.read(t, f.stream("first"), 0)...)
+
 	for life := range 4 {
 		want = append(want, f.grow(t, 25, f.stream("a"), f.stream(fmt.Sprint("life-", life)))...)
 		f.Store = s.Reopen(t, f.Store)
@@ -275,11 +286,13 @@ func (s Suite) reopening(t *testing.T) {
 			t.Fatalf("life %d: got ledger id %q, want %q", life, got, id)
 		}
 		same(t, fmt.Sprint("life ", life), f.readAll(t, eventstore.Cursor{}, f.mine()), want)
+
 		if got := f.add(t, f.stream("first"), eventstore.NoStream(), first...); got != answer {
 			t.Errorf("life %d: the first append repeated: got %+v, want %+v", life, got, answer)
 		}
 		_, err := f.settle(f.stream("first"), eventstore.NoStream(), event())
 		refused(t, err, f.stream("first"), eventstore.NoStream(), eventstore.At(2))
+
 		w := f.follow(t, eventstore.After(want[len(want)/2].Position), f.mine())
 		w.toCaughtUp(t)
 		same(t, "after a cursor from before reopening", w.events, want[len(want)/2+1:])

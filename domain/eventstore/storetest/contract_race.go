@@ -19,6 +19,7 @@ func (s Suite) racing(t *testing.T) {
 func (s Suite) raceForOne(t *testing.T) {
 	f := s.open(t)
 	stream := f.stream("one")
+
 	var winners []eventstore.Proposed
 	expected := eventstore.NoStream()
 	for round := range s.Rounds {
@@ -27,10 +28,12 @@ func (s Suite) raceForOne(t *testing.T) {
 		for i := range events {
 			events[i] = several(1 + (round+i)%2)
 		}
+
 		answers, errs := make([]eventstore.Appended, callers), make([]error, callers)
 		together(callers, func(i int) {
 			answers[i], errs[i] = f.settle(stream, expected, events[i]...)
 		})
+
 		winner := -1
 		for i := range callers {
 			if errs[i] == nil && winner >= 0 {
@@ -43,6 +46,7 @@ func (s Suite) raceForOne(t *testing.T) {
 		if winner < 0 {
 			t.Fatalf("round %d: no append succeeded at %s: %v", round, expected, errs)
 		}
+
 		is := eventstore.At(answers[winner].Revision)
 		if want := expected.Next() + eventstore.Revision(len(events[winner])) - 1; answers[winner].Revision != want {
 			t.Fatalf("round %d: the winner got revision %d, want %d", round, answers[winner].Revision, want)
@@ -55,9 +59,11 @@ func (s Suite) raceForOne(t *testing.T) {
 			_, err = f.settle(stream, expected, events[i]...) // also when repeated
 			refused(t, err, stream, expected, is)
 		}
+
 		winners = append(winners, events[winner]...)
 		expected = is
 	}
+
 	f.holds(t, stream, winners...)
 }
 
@@ -66,6 +72,7 @@ func (s Suite) raceInLine(t *testing.T) {
 	stream := f.stream("line")
 	const callers = 4
 	each := max(s.Rounds/8, 1)
+
 	var mu sync.Mutex
 	acknowledged := make(map[eventstore.Revision]eventstore.EventID)
 	errs := make([]error, callers)
@@ -82,6 +89,7 @@ func (s Suite) raceInLine(t *testing.T) {
 					expected = eventstore.At(done.Revision)
 					break
 				}
+
 				var wrong *eventstore.WrongRevisionError
 				if !errors.As(err, &wrong) {
 					errs[i] = err
@@ -99,6 +107,7 @@ func (s Suite) raceInLine(t *testing.T) {
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
+
 	got := f.read(t, stream, 0)
 	if len(got) != callers*each || len(acknowledged) != callers*each {
 		t.Fatalf("got %d events on record and %d acknowledged revisions, want %d of both", len(got), len(acknowledged), callers*each)
@@ -114,6 +123,7 @@ func (s Suite) raceApart(t *testing.T) {
 	f := s.open(t)
 	const callers = 16
 	each := max(s.Rounds/20, 2)
+
 	errs := make([]error, callers)
 	want := make([][]eventstore.Proposed, callers)
 	together(callers, func(i int) {
@@ -132,6 +142,7 @@ func (s Suite) raceApart(t *testing.T) {
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range callers {
 		f.holds(t, f.stream(fmt.Sprint("apart-", i)), want[i]...)
 	}
@@ -142,6 +153,7 @@ func (s Suite) positionsInOrder(t *testing.T) {
 	f := s.open(t)
 	const callers = 8
 	each := max(s.Rounds/5, 2)
+
 	errs := make([]error, callers)
 	var writers sync.WaitGroup
 	for i := range callers {
@@ -157,11 +169,13 @@ func (s Suite) positionsInOrder(t *testing.T) {
 			}
 		})
 	}
+
 	over := make(chan struct{})
 	go func() {
 		writers.Wait()
 		close(over)
 	}()
+
 	var seen []eventstore.Recorded
 	var at eventstore.Cursor
 	for last := false; ; {
@@ -172,6 +186,7 @@ func (s Suite) positionsInOrder(t *testing.T) {
 			at = eventstore.After(e.Position)
 			seen = append(seen, e)
 		}
+
 		if last {
 			break
 		}
@@ -181,6 +196,7 @@ func (s Suite) positionsInOrder(t *testing.T) {
 		default:
 		}
 	}
+
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}

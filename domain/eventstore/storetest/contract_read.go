@@ -28,6 +28,7 @@ func (s Suite) readFrom(t *testing.T) {
 			want = append(want, e)
 		}
 	}
+
 	for _, from := range []int{0, 1, 2, 150, len(want) - 1} {
 		same(t, fmt.Sprint("from ", from), f.read(t, one, eventstore.Revision(from)), want[from:])
 	}
@@ -36,11 +37,13 @@ func (s Suite) readFrom(t *testing.T) {
 			t.Errorf("from %d, beyond the end: got %s, %v, want nothing", beyond, show(e), err)
 		}
 	}
+
 	head, err := f.Head(f.ctx, one)
 	if err != nil {
 		t.Fatal(err)
 	}
 	same(t, "head", []eventstore.Recorded{head}, want[len(want)-1:])
+
 	sequence := f.ReadStream(f.ctx, one, 0)
 	for time := range 2 {
 		n := 0
@@ -90,10 +93,12 @@ func (s Suite) readYourWrites(t *testing.T) {
 				t.Error(err)
 				return
 			}
+
 			head, err := f.Head(f.ctx, stream)
 			if err != nil || head.ID != e.ID {
 				t.Errorf("%s@%d: got head %s, %v", stream, n, show(head), err)
 			}
+
 			var last eventstore.Recorded
 			for r, err := range f.ReadStream(f.ctx, stream, done.Revision) {
 				if err != nil {
@@ -104,6 +109,7 @@ func (s Suite) readYourWrites(t *testing.T) {
 			if last.ID != e.ID {
 				t.Errorf("%s@%d: ReadStream returned %s", stream, n, show(last))
 			}
+
 			for r, err := range f.ReadAll(f.ctx, at, eventstore.Filter{StreamPrefixes: []string{string(stream)}}) {
 				if err != nil {
 					t.Error(err)
@@ -113,6 +119,7 @@ func (s Suite) readYourWrites(t *testing.T) {
 			if last.ID != e.ID || last.Position != done.Position {
 				t.Errorf("%s@%d: ReadAll returned %s", stream, n, show(last))
 			}
+
 			expected, at = eventstore.At(done.Revision), eventstore.After(done.Position)
 		}
 	})
@@ -143,11 +150,13 @@ func (s Suite) cancelledRead(t *testing.T) {
 	f := s.open(t)
 	stream := f.stream("cancelled")
 	want := f.grow(t, 300, stream)
+
 	ended, cancel := context.WithCancel(f.ctx)
 	cancel()
 	if _, err := f.Head(ended, stream); !errors.Is(err, context.Canceled) {
 		t.Errorf("head: got error %v, want the context's", err)
 	}
+
 	for name, read := range map[string]func(ctx context.Context, each func(eventstore.Recorded, error) bool){
 		"ReadStream": func(ctx context.Context, each func(eventstore.Recorded, error) bool) {
 			f.ReadStream(ctx, stream, 0)(each)
@@ -161,6 +170,7 @@ func (s Suite) cancelledRead(t *testing.T) {
 		if !errors.Is(last, context.Canceled) {
 			t.Errorf("%s with a context that has ended: got error %v, want the context's", name, last)
 		}
+
 		ctx, cancel := context.WithCancel(f.ctx)
 		n := 0
 		read(ctx, func(_ eventstore.Recorded, err error) bool {

@@ -24,6 +24,7 @@ func (s Suite) repeatAnswers(t *testing.T) {
 		events   []eventstore.Proposed
 		answer   eventstore.Appended
 	}
+
 	var calls []call
 	var all []eventstore.Proposed
 	expected := eventstore.NoStream()
@@ -33,6 +34,7 @@ func (s Suite) repeatAnswers(t *testing.T) {
 		expected = eventstore.At(c.answer.Revision)
 		calls = append(calls, c)
 		all = append(all, c.events...)
+
 		// Repeat all earlier appends too.
 		for i, c := range calls {
 			for range 2 {
@@ -130,6 +132,7 @@ func (s Suite) repeatOtherBytes(t *testing.T) {
 	first := f.add(t, stream, eventstore.NoStream(), e)
 	f.grow(t, 1, stream)
 	before := f.read(t, stream, 0)
+
 	for name, change := range map[string]func(e *eventstore.Proposed){
 		"type":     func(e *eventstore.Proposed) { e.Type += "!" },
 		"data":     func(e *eventstore.Proposed) { e.Data = []byte("{}") },

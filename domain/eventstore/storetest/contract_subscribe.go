@@ -97,12 +97,14 @@ func (s Suite) catchUpAndStay(t *testing.T) {
 			}
 		}
 	}
+
 	add(300)
 	w := f.follow(t, eventstore.Cursor{}, f.mine("mine"))
 	all := f.follow(t, eventstore.Cursor{}, eventstore.Filter{})
 	w.toCaughtUp(t)
 	same(t, "on record", w.events, want)
 	all.toCaughtUp(t)
+
 	for range 20 {
 		add(10)
 		w.toEvents(t, len(want))
@@ -111,11 +113,13 @@ func (s Suite) catchUpAndStay(t *testing.T) {
 	if w.caughtUp != 1 {
 		t.Errorf("got %d CaughtUp notices, want 1", w.caughtUp)
 	}
+
 	for got := 0; got < len(want); {
 		if n := all.one(t); n.Kind == eventstore.NewEvent && n.Event.ID == want[len(want)-1].ID {
 			break
 		}
 	}
+
 	var passing []eventstore.Recorded
 	for _, e := range all.events {
 		if e.Stream == mine {
@@ -162,6 +166,7 @@ func (s Suite) catchUpRace(t *testing.T) {
 	const callers, followers = 4, 4
 	each := max(s.Rounds/2, 10)
 	f.grow(t, 50, f.stream("race-old"))
+
 	errs := make([]error, callers)
 	var writers sync.WaitGroup
 	for i := range callers {
@@ -177,6 +182,7 @@ func (s Suite) catchUpRace(t *testing.T) {
 			}
 		})
 	}
+
 	ends := make([]*follower, followers)
 	for i := range ends { // one by one, during the appends
 		ends[i] = f.follow(t, eventstore.Cursor{}, f.mine())
@@ -189,6 +195,7 @@ func (s Suite) catchUpRace(t *testing.T) {
 			t.Errorf("follower %d: got %d CaughtUp notices, want 1", i, w.caughtUp)
 		}
 	}
+
 	writers.Wait()
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
@@ -205,6 +212,7 @@ func (s Suite) onlyDurable(t *testing.T) {
 	each := max(s.Rounds/4, 5)
 	w := f.follow(t, eventstore.Cursor{}, f.mine())
 	w.toCaughtUp(t)
+
 	var writers sync.WaitGroup
 	defer writers.Wait() // also when the test fails
 	for i := range callers {
@@ -220,6 +228,7 @@ func (s Suite) onlyDurable(t *testing.T) {
 			}
 		})
 	}
+
 	for len(w.events) < callers*each*3 {
 		n := w.one(t)
 		if n.Kind != eventstore.NewEvent {
@@ -239,12 +248,14 @@ func (s Suite) checkpoints(t *testing.T) {
 	f := s.open(t)
 	w := f.follow(t, eventstore.Cursor{}, f.mine("rare"))
 	w.toCaughtUp(t)
+
 	rest, expected := f.stream("rest"), eventstore.NoStream()
 	for range 200 { // more than any store searches without a checkpoint
 		last := f.add(t, rest, expected, several(eventstore.MaxAppendEvents)...)
 		expected = eventstore.At(last.Revision)
 	}
 	want := f.grow(t, 1, f.stream("rare"))
+
 	searched := 0
 	for len(w.events) == 0 {
 		n := w.one(t)
@@ -257,6 +268,7 @@ func (s Suite) checkpoints(t *testing.T) {
 			t.Fatalf("got a checkpoint at %d, %t, but the next event that passes is at %d", p, ok, want[0].Position)
 		}
 	}
+
 	if searched == 0 {
 		t.Errorf("got no checkpoint over %d events that don't pass", 200*eventstore.MaxAppendEvents)
 	}
@@ -272,6 +284,7 @@ func (s Suite) endSubscription(t *testing.T) {
 		if events == 0 {
 			cancel()
 		}
+
 		for notice, err := range f.Subscribe(ctx, eventstore.Cursor{}, f.mine()) {
 			if ended {
 				t.Fatalf("after %d events: got %v, %v after the error", events, notice, err)
@@ -283,6 +296,7 @@ func (s Suite) endSubscription(t *testing.T) {
 				}
 				continue
 			}
+
 			if notice.Kind == eventstore.NewEvent {
 				n++
 			}
@@ -290,6 +304,7 @@ func (s Suite) endSubscription(t *testing.T) {
 				cancel()
 			}
 		}
+
 		cancel()
 		if !ended {
 			t.Errorf("cancelled after %d events: ended without an error, want the context's", events)

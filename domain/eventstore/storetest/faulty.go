@@ -135,6 +135,7 @@ func (f *Faulty) Append(
 	decide := f.OnAppend
 	after := f.After
 	f.mu.Unlock()
+
 	if before != nil {
 		before(call)
 	}
@@ -142,6 +143,7 @@ func (f *Faulty) Append(
 	if decide != nil {
 		fault = decide(call)
 	}
+
 	done, err := f.append(ctx, call, fault)
 	if after != nil {
 		after(call, done, err)
@@ -237,12 +239,14 @@ func (f *Faulty) begin(ctx context.Context, method string, stream eventstore.Str
 	ctx, cancel := context.WithCancelCause(ctx)
 	f.end[n] = cancel
 	f.mu.Unlock()
+
 	r := &reading{done: func() {
 		cancel(nil)
 		f.mu.Lock()
 		delete(f.end, n)
 		f.mu.Unlock()
 	}}
+
 	if cut {
 		r.err = fmt.Errorf("%s %s: %w", method, stream, errCut)
 		return ctx, r
@@ -271,6 +275,7 @@ func through[E any](
 	return func(yield func(E, error) bool) {
 		ctx, read := f.begin(ctx, method, stream)
 		defer read.done()
+
 		var none E
 		if read.err == nil || read.left > 0 {
 			for e, err := range open(ctx) {
@@ -281,6 +286,7 @@ func through[E any](
 					yield(none, read.explain(ctx, err))
 					return
 				}
+
 				if !yield(e, nil) {
 					return
 				}
@@ -290,6 +296,7 @@ func through[E any](
 				}
 			}
 		}
+
 		if read.err != nil {
 			yield(none, read.err)
 		}

@@ -70,18 +70,21 @@ func (m *Memory) Append(
 		checked = "s" + stream[1:]
 	}
 	m.mu.Unlock()
+
 	if err := eventstore.CheckAppend(checked, expected, events); err != nil {
 		return eventstore.Appended{}, err
 	}
 	if err := ctx.Err(); err != nil {
 		return eventstore.Appended{}, fmt.Errorf("append %s at %s: %w", stream, expected, err)
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	have := m.streams[stream]
 	if next := uint64(expected.Next()); next != uint64(len(have)) {
 		return m.repeated(stream, expected, events)
 	}
+
 	now := m.clock().UTC().Round(0)
 	for _, e := range events {
 		m.end += 1 + uint64(len(e.Data))
@@ -97,6 +100,7 @@ func (m *Memory) Append(
 			RecordedAt: now,
 		})
 	}
+
 	if m.changed != nil {
 		close(m.changed)
 		m.changed = nil
@@ -178,11 +182,13 @@ func (m *Memory) ReadAll(ctx context.Context, after eventstore.Cursor, filter ev
 	next, refused := m.indexAfter(after)
 	end := len(m.log)
 	m.mu.Unlock()
+
 	return func(yield func(eventstore.Recorded, error) bool) {
 		if refused != nil {
 			yield(eventstore.Recorded{}, fmt.Errorf("read the ledger: %w", refused))
 			return
 		}
+
 		for i := next; i < end; i++ {
 			if err := ctx.Err(); err != nil {
 				yield(eventstore.Recorded{}, fmt.Errorf("read the ledger: %w", err))
@@ -193,6 +199,7 @@ func (m *Memory) ReadAll(ctx context.Context, after eventstore.Cursor, filter ev
 				return
 			}
 		}
+
 		if err := ctx.Err(); err != nil && next >= end {
 			yield(eventstore.Recorded{}, fmt.Errorf("read the ledger: %w", err))
 		}
@@ -209,6 +216,7 @@ func (m *Memory) Subscribe(ctx context.Context, after eventstore.Cursor, filter 
 			yield(eventstore.Notice{}, fmt.Errorf("follow the ledger: %w", refused))
 			return
 		}
+
 		seen := after
 		caughtUp := false
 		skipped := 0
@@ -217,6 +225,7 @@ func (m *Memory) Subscribe(ctx context.Context, after eventstore.Cursor, filter 
 				yield(eventstore.Notice{}, fmt.Errorf("follow the ledger: %w", err))
 				return
 			}
+
 			e, changed := m.nth(next)
 			var notice eventstore.Notice
 			switch {
@@ -244,6 +253,7 @@ func (m *Memory) Subscribe(ctx context.Context, after eventstore.Cursor, filter 
 					continue
 				}
 			}
+
 			if !yield(notice, nil) {
 				return
 			}

@@ -79,10 +79,12 @@ func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) ([]
 	if err != nil {
 		return nil, err
 	}
+
 	redundant := make(map[string]string)
 	for _, trace := range onHost {
 		redundant[trace.name()] = trace.credential
 	}
+
 	// The newest comes first, because it halts every older copy.
 	for _, trace := range needed {
 		name := trace.name()
@@ -90,6 +92,7 @@ func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) ([]
 			delete(redundant, name)
 			continue
 		}
+
 		if !mayWrite {
 			return nil, fmt.Errorf("%w, and only a leader that has checked its ledger can write it", errMissing)
 		}
@@ -101,6 +104,7 @@ func (r register) ensure(ctx context.Context, traces []Trace, mayWrite bool) ([]
 			return nil, fmt.Errorf("%w: %w", errMissing, err)
 		}
 	}
+
 	// A trace is only removed after the host has confirmed the one that replaces it.
 	for _, credential := range slices.Sorted(maps.Values(redundant)) {
 		if mayWrite {
@@ -116,6 +120,7 @@ func (r register) needed(ctx context.Context, traces []Trace) (all []Trace, _ er
 	traces = slices.DeleteFunc(traces, func(t Trace) bool { return t.cleanupOnly })
 	// The trace of a policy comes before those of its keys.
 	slices.SortStableFunc(traces, func(a, b Trace) int { return cmp.Or(cmp.Compare(b.position, a.position), cmp.Compare(a.Key, b.Key)) })
+
 	newest, subjects, keeps := newestRecorded(traces), make(map[string]bool), 0
 	names := make(map[string]bool)
 	for _, t := range traces {
@@ -126,6 +131,7 @@ func (r register) needed(ctx context.Context, traces []Trace) (all []Trace, _ er
 		if ended && t.lost { // renaming it would halt this ledger, which has only accepted its present name
 			continue
 		}
+
 		t.Lasting = t.Lasting && !ended // this renames the trace, so that a restore doesn't repeat the ended decision
 		lasts := t.Lasting && !subjects[t.Stream+t.Key]
 		// A lost policy has the position of its acceptance, but people may have changed the halted copy's policy before that.
@@ -136,6 +142,7 @@ func (r register) needed(ctx context.Context, traces []Trace) (all []Trace, _ er
 			keeps++
 			lasts = keeps <= MaxKeeps
 		}
+
 		if (lasts || t.position >= newest) && !names[t.name()] {
 			all, names[t.name()] = append(all, t), true
 		}

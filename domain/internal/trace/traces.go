@@ -135,10 +135,12 @@ func (t *Traces) findEarlier(ctx context.Context) error {
 	if t.compared {
 		return nil
 	}
+
 	refs, upTo, err := t.index(ctx)
 	if err != nil {
 		return err
 	}
+
 	slices.SortFunc(refs, func(a, b Ref) int { return cmp.Compare(b.Position, a.Position) })
 	var earlier []Trace
 	guests := 0
@@ -149,6 +151,7 @@ func (t *Traces) findEarlier(ctx context.Context) error {
 				continue
 			}
 		}
+
 		e, _, err := eventAt(ctx, t.register.store, ref.Stream, ref.Revision)
 		if _, damaged := errors.AsType[*eventstore.CorruptError](err); err != nil && !damaged {
 			return err
@@ -159,9 +162,11 @@ func (t *Traces) findEarlier(ctx context.Context) error {
 		}
 		earlier = append(earlier, traces...)
 	}
+
 	if err := t.readAfter(ctx, upTo, func(traces []Trace, _ eventstore.Position) { earlier = append(earlier, traces...) }); err != nil {
 		return err
 	}
+
 	t.own = append(t.own, earlier...)
 	t.compared, t.confirmed = true, len(t.own) == 0
 	return nil
@@ -184,6 +189,7 @@ func (t *Traces) readAfter(ctx context.Context, from eventstore.Position, note f
 	if from > 0 {
 		after = eventstore.After(from)
 	}
+
 	store := t.register.store
 	for e, err := range store.ReadAll(ctx, after, eventstore.Filter{}) {
 		_, damaged := errors.AsType[*eventstore.CorruptError](err)
@@ -196,6 +202,7 @@ func (t *Traces) readAfter(ctx context.Context, from eventstore.Position, note f
 		if err != nil {
 			return err
 		}
+
 		traces, err := tracesOf(ctx, store, e)
 		if err != nil {
 			return err

@@ -115,6 +115,7 @@ func (p *Passkey) Assert(namespace string, a Assertion) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	inner := ssh.Marshal(struct {
 		Type      string
 		Signature []byte
@@ -124,6 +125,7 @@ func (p *Passkey) Assert(namespace string, a Assertion) ([]byte, error) {
 		Client    []byte
 		Extension []byte
 	}{signatureType, ssh.Marshal(struct{ R, S *big.Int }{r, s}), a.Flags, counter, a.Origin, a.ClientData, a.Extensions})
+
 	return append([]byte("SSHSIG"), ssh.Marshal(struct {
 		Version                            uint32
 		PublicKey                          []byte

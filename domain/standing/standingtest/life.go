@@ -46,14 +46,17 @@ func Live(tb testing.TB, seed uint64) *World {
 		return nil
 	}
 	l.Host.OnLook = func() { l.wait(0, []time.Duration{time.Millisecond, time.Second, 10 * time.Second}[l.number(3)]) }
+
 	for i := range l.services {
 		l.start(i)
 	}
 	l.settle()
+
 	l.order()
 	for range 50 {
 		l.step()
 	}
+
 	l.asking.Wait()
 	_ = clocktest.Clock{}.Wait(context.Background(), 10*time.Minute) // ops in flight end
 	for _, s := range l.services {
@@ -145,6 +148,7 @@ func (l *life) step() {
 			l.ask(100 + l.number(6))
 		}
 		l.wait(0, 5*time.Second)
+
 		l.try(func(d *standing.Desk) error {
 			_, err := d.Freeze(context.Background(), "desk", "an incident")
 			return err
@@ -152,6 +156,7 @@ func (l *life) step() {
 		if l.in(2) {
 			l.ask(100 + l.number(6))
 		}
+
 		l.wait(time.Second, 10*time.Minute)
 		l.unfreeze()
 	case n < 94:
@@ -198,11 +203,13 @@ func (l *life) ask(vmid int) {
 			}
 		}
 	}
+
 	a := l.Destroy(vmid, l.own[vmid])
 	if len(l.asked) > 0 && l.in(4) {
 		a = l.asked[l.number(len(l.asked))] // late, or again
 	}
 	l.asked = append(l.asked, a)
+
 	first := l.number(len(l.services))
 	services := slices.Concat(l.services[first:], l.services[:first])
 	l.asking.Go(func() {
@@ -215,6 +222,7 @@ func (l *life) ask(vmid int) {
 			}
 		}
 	})
+
 	if l.in(2) {
 		l.wait(0, time.Second)
 	}

@@ -69,6 +69,7 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	who := journal.Identity{Site: Site(), Instance: instance}
 	s.Policies = engine.NewPolicyBook(s.Store, who, clocktest.Clock{})
 	book := standing.NewBook(s.Store, clocktest.Clock{})
+
 	var err error
 	s.Engine, err = engine.New(context.Background(), engine.Config{
 		Identity: who, Store: s.Store, Policies: s.Policies, Host: w.Host, StandingOrders: book,
@@ -84,6 +85,7 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	if err != nil {
 		w.tb.Fatalf("start the engine: %v", err)
 	}
+
 	s.Clients = client.NewBook(who, s.Store, clocktest.Clock{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	s.Desk, err = standing.NewDesk(standing.Config{
 		Identity: who, Store: s.Store, Book: book, Policies: s.Policies, Engine: s.Engine, Host: w.Host, Clock: clocktest.Clock{},
