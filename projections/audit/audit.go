@@ -85,6 +85,7 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	if o.Limit <= 0 {
 		o.Limit = 1000
 	}
+
 	a := &auditor{
 		ledger: string(src.LedgerID()), limit: o.Limit, today: o.Today, known: o.Known, seen: newSeenNames(),
 		agents: make(map[string]*chain), adopted: make(map[string]*adoption),
@@ -103,11 +104,13 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	if subset, ok := src.(*ledgerSubset); ok {
 		a.part, a.excerpt = true, subset.isExcerpt
 	}
+
 	a.main = a.newTally()
 	a.ops = &opsAuditor{
 		auditor: a, tally: a.main, ops: make(map[string]*opState),
 		retryable: make(map[uint64]retryableOp), otherStreams: make(map[string]*chain),
 	}
+
 	err := a.dispatch(ctx, src, o.Workers, o.Progress)
 	a.stopped = err != nil
 	r := a.report(src.Name())

@@ -22,6 +22,7 @@ func unbacked(rules []gate.Rule, record *op.SetAside, seen op.Observed, b *op.Ba
 		}
 		wanted, verified = true, verified && r.Backup != "exists"
 	}
+
 	switch {
 	case !wanted:
 		return op.Obstacle{}
@@ -32,6 +33,7 @@ func unbacked(rules []gate.Rule, record *op.SetAside, seen op.Observed, b *op.Ba
 	case verified && !b.Verified:
 		return op.Because(b.ID + " was not verified")
 	}
+
 	for _, volume := range seen.Volumes {
 		if !slices.Contains(b.Volumes, volume) {
 			return op.Because(b.ID + " lacks " + volume)

@@ -91,12 +91,14 @@ func (a *auditor) binEvent(e *eventstore.Recorded) {
 		a.main.counts.Unchecked++
 		return
 	}
+
 	g := a.stay(n)
 	if g.damaged || !g.chain.check(a.main, e) {
 		g.damaged = true
 		a.main.counts.Unchecked++
 		return
 	}
+
 	stay, err := g.stay.Apply(n, e.Type, e.Data)
 	switch {
 	case errors.Is(err, op.ErrUnknownEvent):
@@ -104,6 +106,7 @@ func (a *auditor) binEvent(e *eventstore.Recorded) {
 	case err != nil:
 		a.main.find(BadEvent, e, "", "an event that can follow", err.Error())
 	}
+
 	g.stay, g.damaged = stay, err != nil
 	if err == nil && e.Type == op.TypeSetAside {
 		s := stay.SetAside
@@ -150,6 +153,7 @@ func (a *auditor) recycling(e *op.Started) *signedop.Document {
 			}
 		}
 	}
+
 	// Older versions have no such stream.
 	for _, n := range a.bin.asked[e.Intent.Params.SetAside] {
 		r := a.asked[n]
@@ -159,6 +163,7 @@ func (a *auditor) recycling(e *op.Started) *signedop.Document {
 		if e.Target.Guest != nil && *r.history.Order.Target.Guest != *e.Target.Guest {
 			continue
 		}
+
 		entitled := r.history.Made.AskedBy == e.SubmittedBy // people may withdraw it right after the decision
 		if e.Class == op.GuestKeep {
 			entitled = r.voidedBy == e.SubmittedBy || r.failed

@@ -60,12 +60,14 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 	for _, s := range r.sealedChanges {
 		a.sealed[s.digest] = s.instance
 	}
+
 	var err error
 	for _, file := range append([]ChangeFile{{Write: write}}, others...) {
 		if err = a.read(ctx, file); err != nil {
 			break
 		}
 	}
+
 	a.counts.Unanswered = uint64(len(a.open))
 	if len(a.records) > 0 {
 		r.Changes = &a.counts
@@ -74,6 +76,7 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 	if signOfGateway := len(a.records) > 0 || len(r.sealedChanges) > 0 || r.Counts.Clients > 0; !signOfGateway && len(r.instances) == 1 {
 		r.ChangesOf.Missing = []string{} // the report still says that no changes are included
 	}
+
 	if err != nil {
 		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
 		r.Sound = false
@@ -81,6 +84,7 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 		r.Stopped = SafeLine(err.Error())
 		return err
 	}
+
 	a.checkSealed()
 	return nil
 }
@@ -92,6 +96,7 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 	go func() { _ = out.CloseWithError(file.Write(ctx, out)) }()
 	in := bufio.NewScanner(lines)
 	in.Buffer(make([]byte, 64<<10), maxLine)
+
 	record := changeRecord{instances: instanceSet{}}
 	line, readable, prev := uint64(0), uint64(0), ""
 	for in.Scan() && in.Err() == nil { // after an error, the last line may be cut off
@@ -102,7 +107,7 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 			readable = line
 		}
 		switch {
-		case line-readable == maxBadLines: // each is a finding
+		case line-readable == maxBadLines: // stop here, because each bad line adds a finding
 			a.Complete = false
 			return nil
 		case err != nil:
@@ -110,6 +115,7 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 		case line > 1 && e.Prev != prev:
 			a.changed(file.Name, line, "the digest of the line before, "+prev, e.Prev)
 		}
+
 		prev = change.Digest(in.Bytes())
 		if instance, isSealed := a.sealed[prev]; isSealed {
 			a.found[prev] = true
@@ -123,6 +129,7 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 		}
 		a.count(e.Entry, prev)
 	}
+
 	if line > 0 {
 		a.records = append(a.records, record)
 	}
@@ -136,18 +143,20 @@ func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 // count adds a line to the counts, unless another record had it too.
 func (a *changeAudit) count(e change.Entry, digest string) {
 	c := &a.counts
-	if e.Kind == change.Answered && e.Result != nil { // even a repeated one: only this record may have its call
+	if e.Kind == change.Answered && e.Result != nil { // includes repeated answers, as the call may be in this record only
 		if e.Result.Outcome() != change.Unknown {
 			delete(a.open, e.ID)
 		}
 		c.dropRefusedShell(e)
 	}
+
 	if a.counted[digest] {
 		return
 	}
 	if a.counted != nil {
 		a.counted[digest] = true
 	}
+
 	c.extendTo(e.At)
 	switch {
 	case e.Kind == change.Denied:
@@ -186,11 +195,13 @@ func (a *changeAudit) checkSealed() {
 			}
 		}
 	}
+
 	for _, s := range a.sealedChanges {
 		since, included := keptSince[s.instance]
 		if !included || a.found[s.digest] || !s.at.After(since) {
 			continue
 		}
+
 		delete(keptSince, s.instance)
 		a.Sound = false
 		a.FindingsByKind[SealDiffers]++

@@ -44,6 +44,7 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 			return
 		}
 	}
+
 	if e.Standing != nil {
 		record, known := w.standingRecord(e, 0)
 		if !known {
@@ -52,28 +53,32 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 		}
 		sub.Standing = &record
 	}
+
 	w.decideToday(ev, e, sub)
 	p := w.policyOf(ev, e.OpID, e.PolicySerial, e.At)
 	if p == nil {
 		return
 	}
+
 	at := e.At
 	d := w.claimDecision(ev, p.policy, e, sub, at, s)
 	if !d.Allowed() {
 		at = at.Add(-claimDelay)
 		d = w.claimDecision(ev, p.policy, e, sub, at, s)
 	}
+
 	if !sameDecision(e, d, s.writ) {
 		s.allowed = nil
 		w.find(DecisionDiffers, ev, e.OpID, "as on record: "+recordedDecision(e), "decided again: "+takenDecision(d, s.writ))
 		return
 	}
-	if e.Keyless && !launch.Benign(e.Intent) { // the gate believes domain/class
+	if e.Keyless && !launch.Benign(e.Intent) { // checked independently, because the gate trusts domain/class
 		s.allowed = nil
 		expected := fmt.Sprintf("an order that people have signed, as %s takes something away", e.Class)
 		w.find(DecisionDiffers, ev, e.OpID, expected, "one without a signature")
 		return
 	}
+
 	w.observed.claim = &pastClaim{sub, w.snapshot.site(e.Agent), at, e.Facts}
 	w.counts.Claims++
 	w.counts.Signatures += uint64(len(d.Signers))
@@ -101,6 +106,7 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 		w.notRerun[notRerunPolicy]++
 		return nil
 	}
+
 	if p == nil {
 		newest := uint64(0)
 		if w.snapshot.policy != nil {
@@ -109,6 +115,7 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 		w.find(PolicyMissing, ev, opID, fmt.Sprintf("policy %d on record before", serial), fmt.Sprintf("the newest before is %d", newest))
 		return nil
 	}
+
 	switch newest := w.snapshot.policy; {
 	case p == newest && at.Before(p.at.Add(-lookDelay)):
 		expected := fmt.Sprintf("a decision not before its policy %d, of %s", serial, stamp(p.at))
@@ -118,6 +125,7 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 			fmt.Sprintf("a decision by policy %d of %s, the newest on record before it", newest.serial, stamp(newest.at)),
 			fmt.Sprintf("one by policy %d, replaced at %s, dated %s", serial, stamp(p.replaced), stamp(at)))
 	}
+
 	if p.policy == nil {
 		w.notRerun[notRerunPolicy]++
 		return nil
@@ -207,6 +215,7 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 	if why := launch.CompareRequest(s.op.Started, e); why.Exists() {
 		w.find(RequestDiffers, ev, e.OpID, "a request for what was ordered", why.String())
 	}
+
 	seen := e.Observed
 	if seen.NodeTime == 0 { // left out where the node's clock agreed with the service's
 		seen.NodeTime = e.At.Unix()
@@ -221,10 +230,12 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 	if e.Class == op.GuestSetAside && s.op.Started.SubmittedBy == bin.ByRestore {
 		seen.Protection = false // writ set the protection itself, and the restored ledger lacks that op
 	}
+
 	for _, u := range launch.Unmet(s.allowed.Document().Expect, s.op.Started.Intent, seen) {
 		w.find(ExpectationUnmet, ev, e.OpID, u.Expected, u.Found)
 	}
 	w.checkVolumes(ev, s)
+
 	p := w.policyOf(ev, e.OpID, e.PolicySerial, e.At)
 	if p == nil {
 		return
@@ -235,6 +246,7 @@ func (w *opsAuditor) checkLaunch(ev *eventstore.Recorded, s *opState) {
 			w.find(ExpectationUnmet, ev, e.OpID, "a guest that was backed up in the recycle bin, as the policy demands", why.String())
 		}
 	}
+
 	site := w.snapshot.site(e.Agent)
 	facts := withSeen(e.Facts, s.op.Started.Intent, e.Observed)
 	d := gate.Permit(e.At, p.policy, site, s.allowed, facts)
@@ -283,6 +295,7 @@ func (w *opsAuditor) decideLate(
 		record, _ := w.standingRecord(s.op.Started, ev.Position)
 		allowed = allowed.Again(record)
 	}
+
 	for p := w.snapshot.policy; p != nil; p = p.before {
 		if !w.snapshot.inForce(p, at) {
 			break
@@ -290,6 +303,7 @@ func (w *opsAuditor) decideLate(
 		if p.policy == nil {
 			continue
 		}
+
 		again := gate.Permit(at, p.policy, site, allowed, s.op.Started.Facts)
 		if wanted(again) {
 			return again, true
@@ -311,6 +325,7 @@ func (w *opsAuditor) checkFailure(ev *eventstore.Recorded, s *opState) {
 	if e.Reason == "" {
 		return
 	}
+
 	w.counts.Refused++
 	if s.allowed == nil {
 		w.notRerun[notRerunUnclaimed]++
@@ -320,6 +335,7 @@ func (w *opsAuditor) checkFailure(ev *eventstore.Recorded, s *opState) {
 		w.counts.Refusals++
 		return
 	}
+
 	d, known := w.decideLate(ev, s, e.At, func(d gate.Decision) bool { return string(d.Reason) == e.Reason })
 	switch {
 	case !known:

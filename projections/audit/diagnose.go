@@ -23,6 +23,7 @@ func diagnose(ledger, stream string, tail op.Tail, rec op.Record, err error) dia
 			WrongRevision, fmt.Sprintf("revision %d", tail.Next), fmt.Sprintf("revision %d (%s)", rec.Revision, rec.Type),
 		}
 	}
+
 	var meta op.Metadata
 	unread := op.Unmarshal(rec.Metadata, &meta)
 	want := op.Chain(ledger, stream, rec.Revision, rec.Type, rec.Data, tail.Chain)

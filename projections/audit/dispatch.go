@@ -82,12 +82,14 @@ func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progres
 	if m, ok := src.(measurer); ok && progress != nil {
 		m.Measure()
 	}
+
 	report := func(done, total uint64) {
 		if progress != nil {
 			progress(Progress{Events: a.main.counts.Events, Done: done, Total: total})
 		}
 	}
 	defer func() { report(src.Progress()) }()
+
 	for next := range readAhead(ctx, src, workers) {
 		if next.err != nil {
 			if !a.damaged(next.err) {
@@ -95,6 +97,7 @@ func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progres
 			}
 			continue
 		}
+
 		e := &next.event
 		a.arrived(e)
 		a.seals.add(e)
@@ -103,6 +106,7 @@ func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progres
 		if a.observe != nil {
 			a.observe(a.observed)
 		}
+
 		if a.main.counts.Events%ProgressEvery == 0 {
 			report(next.done, next.total)
 		}

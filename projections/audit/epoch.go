@@ -35,11 +35,13 @@ func (w *opsAuditor) checkEpoch(ev *eventstore.Recorded, s *opState, h op.Header
 	if h.Epoch == 0 {
 		epochless = typ == op.TypeVoided || claimedWithoutEpoch(s.op.Started, h.Agent)
 	}
+
 	beforeTakeOvers := epochless && len(w.takeOvers) == 0
 	newestEpoch := newest != nil && found == newest
 	current := beforeTakeOvers || newestEpoch
 	hasLed := found != nil || epochless
 	late := !current && hasLed && next != nil
+
 	switch {
 	case current && (found == nil || found.instance == h.Instance):
 	case typ == op.TypeVoided && h.Epoch == 0:
@@ -57,6 +59,7 @@ func (w *opsAuditor) checkEpoch(ev *eventstore.Recorded, s *opState, h op.Header
 	default:
 		w.notes[notedLateWriter]++
 	}
+
 	switch typ {
 	case op.TypeStarted:
 		s.late = false

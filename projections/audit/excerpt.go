@@ -35,11 +35,13 @@ func WriteExcerpt(ctx context.Context, w io.Writer, from eventstore.Reader, ledg
 	if len(all) == 0 {
 		return nil
 	}
+
 	s := NewestStories(all, 1)[0]
 	x := excerpt{ledger: from, orders: s.candidates[max(0, len(s.candidates)-maxExcerptOrders):]}
 	if only := CandidatesIn(all); len(only) == 1 && !slices.Contains(x.orders, only[0]) {
 		x.orders = append(only, x.orders...)
 	}
+
 	for _, c := range x.orders {
 		x.need(request.Stream(c.Nonce), c.Nonce.Stream(), op.LateNoStream(c.Nonce))
 	}
@@ -50,6 +52,7 @@ func WriteExcerpt(ctx context.Context, w io.Writer, from eventstore.Reader, ledg
 		}
 	}
 	slices.SortFunc(x.events, func(a, b eventstore.Recorded) int { return cmp.Compare(a.Position, b.Position) })
+
 	out := NewExporter(w, ledger, eventstore.Cursor{})
 	err := out.begin()
 	for i := 0; i < len(x.events) && err == nil; i++ {

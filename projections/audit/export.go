@@ -91,6 +91,7 @@ func (x *Exporter) Export(ctx context.Context, l Ledger, progress func(Progress)
 	if err := x.sameHistory(ctx, l); err != nil {
 		return Manifest{}, err
 	}
+
 	src := &StoreReader{ledger: l, measured: progress != nil}
 	if x.manifest.Events > 0 || x.reached > 0 {
 		src.from = eventstore.After(eventstore.Position(x.reached))
@@ -108,11 +109,13 @@ func (x *Exporter) Export(ctx context.Context, l Ledger, progress func(Progress)
 		if err != nil {
 			return Manifest{}, fmt.Errorf("export: %w", err)
 		}
+
 		if progress != nil && x.manifest.Events%ProgressEvery == 0 {
 			done, total := src.Progress()
 			progress(Progress{Events: x.manifest.Events, Done: done, Total: total})
 		}
 	}
+
 	if err := ctx.Err(); err != nil {
 		return Manifest{}, fmt.Errorf("export: %w", err)
 	}
@@ -205,6 +208,7 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+
 	x := &Exporter{
 		w: w, sum: sha256.New(), begun: true, reached: h.After,
 		manifest: Manifest{Ledger: h.Ledger, After: h.After, Last: h.After},
@@ -215,6 +219,7 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 		if err != nil {
 			return nil, 0, err
 		}
+
 		line, err := lines.next()
 		if errors.Is(err, io.EOF) || errors.Is(err, errLineCutOff) {
 			x.sum = before
@@ -223,6 +228,7 @@ func ResumeExport(r io.Reader, w io.Writer) (*Exporter, int64, error) {
 		if err != nil {
 			return nil, 0, fmt.Errorf("resume an export: %w", err)
 		}
+
 		switch e, gap, manifest, err := parseLine(line); {
 		case err != nil:
 			return nil, 0, fmt.Errorf("resume an export: line %d: %w; begin a new one", lines.number, err)

@@ -57,6 +57,7 @@ func (l *lineReader) next() ([]byte, error) {
 		if !tooLong {
 			l.buf = append(l.buf, part...)
 		}
+
 		switch {
 		case tooLong && (err == nil || l.number == 0): // without a header, the rest is of no use
 			l.number++

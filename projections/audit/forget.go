@@ -53,6 +53,7 @@ func (a *auditor) forgetRequest(s success) {
 	if g := a.waits.streams[s.guest]; g != nil && g.state.State.Active() && g.state.Order.SetAside == r.stay {
 		return
 	}
+
 	delete(a.asked, s.nonce)
 	a.seen.ended.add(a.seen.key(request.Stream(s.nonce)))
 	n := string(s.nonce)
@@ -62,6 +63,7 @@ func (a *auditor) forgetRequest(s success) {
 			a.seen.ended.add(a.seen.key(stream))
 		}
 	}
+
 	stay := string(r.stay)
 	if a.bin.asked[stay] = slices.DeleteFunc(a.bin.asked[stay], func(n op.Nonce) bool { return n == s.nonce }); len(a.bin.asked[stay]) == 0 {
 		delete(a.bin.asked, stay)

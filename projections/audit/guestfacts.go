@@ -82,6 +82,7 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 	case e.Type == op.TypeRollbackAccepted:
 		f.At, found = TimeOf(e), true
 	}
+
 	f.Type, f.Position = e.Type, uint64(e.Position)
 	return f, found
 }
@@ -102,6 +103,7 @@ func (f *GuestFact) IsAboutAll() bool { return f.Type == op.TypeRollbackAccepted
 func (f *GuestFact) readOp(ev op.Event) bool {
 	h := op.HeaderOf(ev)
 	f.At, f.Order, f.VMID = h.At, h.Nonce, h.Target.Owner()
+
 	switch e := ev.(type) {
 	case *op.Started:
 		if u, err := signedop.Parse(e.Envelope); err == nil {
@@ -164,6 +166,7 @@ func (f *GuestFact) readRequest(ev request.Event) bool {
 
 func (f *GuestFact) readWait(ev bin.Event) bool {
 	f.At, f.Order = ev.Head().At, ev.Head().Request
+
 	switch e := ev.(type) {
 	case *bin.Began:
 		f.Text, f.InBin = toSecond(e.Day), !e.MarkedAt.IsZero()

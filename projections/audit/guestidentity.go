@@ -63,12 +63,14 @@ func (t *storyBuilder) storyOfObserved(f *GuestFact, id op.Identity) *GuestStory
 	if s == nil {
 		return t.beginStory(f).updateIdentity(f, id)
 	}
+
 	edits := t.editsBetween(s.lastSeen, f.At)
 	match := s.match(id, len(edits) > 0 || s.changedWhileKept(id))
 	isRenamed := namesDiffer(s.id.Name, id.Name) && !slices.ContainsFunc(edits, func(c change.Change) bool { return newName(c) == id.Name })
 	if len(edits) > 0 && isRenamed && match == op.MatchPerhapsSame && s.match(id, false) != op.MatchSame {
 		match = op.MatchPerhapsOther // no recorded edit explains the new name
 	}
+
 	switch {
 	case s.Fate == FateMissing && match == op.MatchSame:
 		s.Fate, s.fateText, s.GoneAt = FateExists, "", time.Time{}
@@ -80,6 +82,7 @@ func (t *storyBuilder) storyOfObserved(f *GuestFact, id op.Identity) *GuestStory
 	case s.lastSeen.IsZero() && s.Fate == FateExists:
 		s.fateText = "" // until now, only a disk or backup of the guest was on record
 	}
+
 	if isRenamed {
 		s.add(&GuestFact{At: f.At, Position: f.Position}, "renamed", "",
 			fmt.Sprintf("By now, its name had changed from %s to %s. The record doesn't show who changed it", s.id.Name, id.Name))
@@ -186,6 +189,7 @@ func (t *storyBuilder) storyOfOrder(f *GuestFact) *GuestStory {
 	case t.launched[f.Order] != nil:
 		return t.storyOfObserved(f, *t.launched[f.Order])
 	}
+
 	id := op.Identity{Guest: *f.Intent.Target.Guest, Name: f.Name}
 	if f.Identity != nil {
 		id = *f.Identity
@@ -195,6 +199,7 @@ func (t *storyBuilder) storyOfOrder(f *GuestFact) *GuestStory {
 			return s
 		}
 	}
+
 	// The writ names another guest than the host has now, so it was signed for a previous guest with this VMID.
 	if s := t.newest(); s != nil && !s.IsGone() && namesDiffer(id.Name, f.Name) {
 		earlier := t.insertEarlierStory(f).updateIdentity(f, id)
@@ -219,6 +224,7 @@ func (t *storyBuilder) storyOfOutsideDestroy(f *GuestFact) *GuestStory {
 	if s == nil {
 		return t.storyOfObserved(f, id)
 	}
+
 	// If the destroy succeeded before the newest guest first appeared, it probably destroyed the previous guest.
 	if d.UPID != "" && d.Failed == "" && !d.Replaced && s.firstSeen.After(d.Time) {
 		if n := len(t.stories); n > 1 && t.stories[n-2].Fate == FateMissing {
@@ -235,6 +241,7 @@ func (t *storyBuilder) storyOfOutsideDestroy(f *GuestFact) *GuestStory {
 	if s.Fate == FateMissing {
 		return s
 	}
+
 	before := s.lastSeen
 	s = t.storyOfObserved(f, id)
 	s.lastSeen = before // the report of a destroy doesn't show that the guest still existed

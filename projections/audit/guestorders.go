@@ -56,6 +56,7 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 	} else if o == nil { // its first event is damaged
 		return
 	}
+
 	switch s := o.guest; f.Type {
 	case request.TypeApproved:
 		o.approve(f, f.By)
@@ -188,6 +189,7 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 	if f.Type == op.TypeSucceeded && f.Text != "" {
 		notes += ". The host didn't remove " + f.Text
 	}
+
 	switch {
 	case class == op.GuestDestroy:
 		words := "was destroyed" + when
@@ -206,6 +208,7 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 	case class != op.GuestKeep:
 		s.add(f, "done", "", o.what()+" was carried out"+span+". "+o.authority()+notes)
 	}
+
 	if class == op.RestoreOverwrite {
 		s.forgetRestoredValues()
 		s.become(FateExists, "was replaced by a backup"+when+". "+o.authority())

@@ -83,6 +83,7 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 			t.launched[f.Order] = f.Identity
 		}
 	}
+
 	for _, f := range facts {
 		switch f.Type {
 		case typeOmitted:
@@ -101,12 +102,14 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 			t.followOrder(f)
 		}
 	}
+
 	for _, f := range facts {
 		if o := t.orders[f.Order]; o != nil && o.inFlight == f {
 			o.unclear(f, "was sent to the host, and its outcome isn't on record")
 		}
 	}
 	t.addChanges()
+
 	t.stories = slices.DeleteFunc(t.stories, func(s *GuestStory) bool { return len(s.Entries) == 0 && !s.omitted })
 	for i, s := range t.stories {
 		if i > 0 {
@@ -140,11 +143,13 @@ func (t *storyBuilder) destroyedOutside(f *GuestFact) {
 		t.storyOfVolume(f).add(f, "outside", f.By, d.String())
 		return
 	}
+
 	s, by := t.storyOfOutsideDestroy(f), cmp.Or(f.By, "an unknown user")
 	if d.UPID == "" {
 		s.markMissing(f, "it was last listed at "+toSecond(d.Time))
 		return
 	}
+
 	s.add(f, "outside", f.By, d.String())
 	switch {
 	case d.Failed != "":

@@ -54,6 +54,7 @@ func (w *opsAuditor) opEvent(e *eventstore.Recorded) {
 		w.counts.Unchecked++
 		return
 	}
+
 	s := w.state(e, stream, key)
 	if s == nil {
 		return
@@ -63,9 +64,11 @@ func (w *opsAuditor) opEvent(e *eventstore.Recorded) {
 		w.damage(stream, key, e, s.op.OpID, d)
 		return
 	}
+
 	s.last = e.Position
 	w.happened(e, s)
 	w.observed.Op, w.observed.Writ = &s.op, s.writ
+
 	switch {
 	case s.op.State.Final():
 		w.counts.ended(s.op.State)
@@ -84,6 +87,7 @@ func (w *opsAuditor) state(ev *eventstore.Recorded, stream string, key uint64) *
 	if s := w.ops[stream]; s != nil {
 		return s
 	}
+
 	n, ok := op.NonceOfStream(stream)
 	if !ok {
 		w.damage(stream, key, ev, "", diagnosis{BadStream, "op- and a nonce of 32 to 128 lower-case hex digits", stream})
@@ -93,6 +97,7 @@ func (w *opsAuditor) state(ev *eventstore.Recorded, stream string, key uint64) *
 		w.damageEnded(stream, key, ev)
 		return nil
 	}
+
 	s := &opState{op: op.New(w.ledger, n), first: ev.Position}
 	if r, ok := w.retryable[key]; ok {
 		delete(w.retryable, key)
@@ -158,12 +163,14 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 	case op.TypeFenceReleased:
 		h = s.op.Released.Header
 	}
+
 	// Settling an op can add a fence, and a task without a UPID.
 	r := s.op.Running
 	placeholderTask := ev.Type == op.TypeTaskRunning && r.Adopted && r.UPID == ""
 	if ev.Type != op.TypeFenced && !placeholderTask {
 		s.judged = uint64(ev.Revision)
 	}
+
 	w.checkEpoch(ev, s, h)
 	w.opOfRequest(ev, s)
 	w.opUnderStanding(ev, s)
@@ -183,10 +190,12 @@ func (w *opsAuditor) checkTask(ev *eventstore.Recorded, s *opState) {
 	s.op.Started = &started
 	s.writ = nil
 	s.allowed = nil
+
 	upid := s.op.Running.UPID
 	if upid == "" {
 		return
 	}
+
 	// A task of the attempt's own token needs no event in the task's stream.
 	if s.op.Running.Adopted {
 		w.counts.Adoptions++
@@ -199,6 +208,7 @@ func (w *opsAuditor) checkTask(ev *eventstore.Recorded, s *opState) {
 		typ, id := launch.TaskOf(l)
 		w.find(TaskDiffers, ev, s.op.OpID, fmt.Sprintf("task %s of %s on node %s, sent as %s", typ, id, l.Node, l.Credential), upid)
 	}
+
 	if !w.seen.tasks.add(w.seen.key(upid)) {
 		w.find(TaskOfTwoOps, ev, s.op.OpID, "a task that no other event names", "it is on record already: "+upid)
 	}

@@ -89,6 +89,7 @@ func (w *opsAuditor) signInEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {
 		return
 	}
+
 	ok := false
 	switch e.Type {
 	case signin.TypeSignedIn:
@@ -100,6 +101,7 @@ func (w *opsAuditor) signInEvent(e *eventstore.Recorded) {
 	default:
 		w.find(UnknownEvent, e, "", "an event about sign-ins", e.Type)
 	}
+
 	switch {
 	case !ok:
 	case !signin.IsStream(string(e.Stream)):
@@ -117,6 +119,7 @@ func (w *opsAuditor) passkeyEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {
 		return
 	}
+
 	ok, revision := false, eventstore.Revision(0)
 	switch e.Type {
 	case signin.TypePasskeySignedIn:
@@ -129,6 +132,7 @@ func (w *opsAuditor) passkeyEvent(e *eventstore.Recorded) {
 	default:
 		w.find(UnknownEvent, e, "", "an event about sign-ins with a passkey", e.Type)
 	}
+
 	switch {
 	case !ok:
 	case e.Revision != revision:

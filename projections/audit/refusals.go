@@ -13,6 +13,7 @@ func (w *opsAuditor) gateEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {
 		return
 	}
+
 	var err error
 	switch e.Type {
 	case op.TypeRefused:
@@ -60,12 +61,14 @@ func (w *opsAuditor) checkRefusal(ev *eventstore.Recorded, r *op.Refused) {
 		w.find(Contradiction, ev, "", "a reason for refusal", r.Reason)
 		return
 	}
+
 	hadEnvelope := r.EnvelopeSHA256 != op.DigestOf(nil)
 	intentDecides := slices.Contains([]gate.Reason{gate.UnknownClass, gate.Unsigned, gate.NotPermitted, gate.Malformed}, reason)
 	if hadEnvelope || !intentDecides || r.Intent.Class == "" {
 		w.notRerun[notRerunEnvelope]++
 		return
 	}
+
 	var policy *gate.Policy
 	if p := w.snapshot.serial(r.PolicySerial); p != nil {
 		policy = p.policy

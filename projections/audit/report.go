@@ -191,6 +191,7 @@ func (a *auditor) report(source string) *Report {
 	a.checkStanding()
 	a.checkUnreleased()
 	seals := a.checkSeals()
+
 	t.counts.Ops.FailedClean = uint64(len(a.ops.retryable))
 	var inFlight []InFlight
 	for _, s := range a.ops.ops {
@@ -204,6 +205,7 @@ func (a *auditor) report(source string) *Report {
 	o := &t.counts.Ops
 	o.Total = o.Succeeded + o.Failed + o.FailedClean + o.Voided + o.InFlight + o.Damaged
 	slices.SortFunc(inFlight, func(x, y InFlight) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.Position, y.Position)) })
+
 	r := &Report{
 		Version: ReportVersion, Ledger: a.ledger, Source: source, LastPosition: a.last, Types: a.types, Counts: t.counts,
 		NotRerun: t.notRerun, Notes: t.notes, Rollbacks: append([]Rollback{}, a.rollbacks...), Others: a.unknownStreams,
@@ -212,6 +214,7 @@ func (a *auditor) report(source string) *Report {
 		Seals: seals, Alarms: a.alarms, PolicyChanges: a.policyChanges, sealedChanges: a.seals.changes,
 		instances: a.instancesOnRecord(), NewerFeatures: a.newer,
 	}
+
 	if a.today != nil {
 		slices.SortFunc(t.today.refused, func(x, y TodayRefused) int { return cmp.Compare(x.Position, y.Position) })
 		listed := t.today.refused[:min(len(t.today.refused), a.limit)]

@@ -44,6 +44,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		a.main.counts.Unchecked++
 		return
 	}
+
 	r := a.asked[n]
 	if r == nil {
 		r = &askedOp{made: e.Position, history: new(request.History)}
@@ -54,6 +55,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		a.main.counts.Unchecked++
 		return
 	}
+
 	bad := func(kind Kind, expected, found string) {
 		r.damaged = true
 		a.main.find(kind, e, "", expected, found)
@@ -70,6 +72,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		bad(Contradiction, "an event of the request whose stream it is", "one of nonce "+request.HeaderOf(ev).Nonce.Short())
 		return
 	}
+
 	next, err := r.history.Apply(ev)
 	switch {
 	case err != nil && r.end.Type != "":
@@ -79,6 +82,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		bad(Contradiction, "an event that can follow", e.Type+": "+HideNonces(err.Error()))
 		return
 	}
+
 	h := request.HeaderOf(ev)
 	a.main.checkLed(e, h.Agent, h.Instance, h.Epoch)
 	switch ev := ev.(type) {
@@ -87,12 +91,14 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		if want := a.snapshot.site(ev.Agent).Audience(); next.Order.Audience != want {
 			a.main.find(Contradiction, e, "", "a document for "+want, "one for "+next.Order.Audience)
 		}
+
 		r.sizes = make(map[string]int64)
 		for _, item := range ev.Plan.TakesAway {
 			if item.Kind == op.PlanVolume && item.Size != nil {
 				r.sizes[item.Name] = *item.Size
 			}
 		}
+
 		made := *ev
 		made.Plan = op.Plan{} // Apply compared it with the document
 		next.Made = &made
@@ -107,6 +113,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		r.end, r.history = withoutData(e), endedHistory
 		return
 	}
+
 	r.history = &next
 }
 
@@ -140,6 +147,7 @@ func (a *auditor) checkApproval(e *eventstore.Recorded, before request.History, 
 			fmt.Sprintf("a signature judged by policy %d, the newest on record before it", a.snapshot.policy.serial),
 			fmt.Sprintf("one judged by policy %d", p.serial))
 	}
+
 	var u *signedop.Unverified
 	raw, err := before.Envelope(signedop.GivenSignature{KeyID: ap.Key, Signature: ap.Signature, Batch: ap.Batch})
 	if err == nil {
@@ -149,6 +157,7 @@ func (a *auditor) checkApproval(e *eventstore.Recorded, before request.History, 
 		a.main.find(BadEvent, e, "", "a signature as in a writ", err.Error())
 		return
 	}
+
 	worth := func(at time.Time) gate.SignatureState {
 		all := gate.CountApprovals(at, p.policy, u).Signatures
 		return all[len(all)-1]
@@ -157,6 +166,7 @@ func (a *auditor) checkApproval(e *eventstore.Recorded, before request.History, 
 	if got.Fault != "" {
 		got = worth(ap.At.Add(-claimDelay))
 	}
+
 	switch {
 	case got.Fault != "":
 		a.main.find(ApprovalDiffers, e, "", "a signature of "+ap.Person+" that counts", fmt.Sprintf("%s: %s", got.Fault, got.Why))

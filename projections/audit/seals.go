@@ -131,12 +131,14 @@ func (a *auditor) sealEvent(e *eventstore.Recorded) {
 	if !ok {
 		return
 	}
+
 	if _, given := s.recorded[sealed.Seal]; given {
 		s.recorded[sealed.Seal] = true
 	}
 	if n := len(s.changes); sealed.Changes != "" && (n == 0 || s.changes[n-1].digest != sealed.Changes) {
 		s.changes = append(s.changes, sealedChanges{sealed.Changes, sealed.Instance, sealed.At, placeOf(e)})
 	}
+
 	switch before := s.now.Events - 1; {
 	case s.broken || a.cut:
 	case sealed.Events <= before && before-sealed.Events >= recentHashes-1:
@@ -160,6 +162,7 @@ func (a *auditor) checkSeals() *Seals {
 	if s.result == nil {
 		return nil
 	}
+
 	fail := func(kind Kind, e *eventstore.Recorded, given seal.Seal, found string) {
 		s.result.Failed++
 		if r := a.explains(given); r != nil {
@@ -172,6 +175,7 @@ func (a *auditor) checkSeals() *Seals {
 		}
 		a.main.find(kind, e, "", given.String(), found)
 	}
+
 	for _, f := range s.failed {
 		fail(SealDiffers, &f.event, f.Seal, fmt.Sprintf("hash %s after as many events", f.found))
 	}
@@ -185,6 +189,7 @@ func (a *auditor) checkSeals() *Seals {
 		s.result.Failed++
 		a.main.find(SealDiffers, end, "", "ledger "+s.result.OtherLedger+", which the seals name", "ledger "+a.ledger)
 	}
+
 	s.result.Unsealed = s.now.Events - s.result.Events
 	return s.result
 }
@@ -224,11 +229,13 @@ func describeSeals(s *Seals) string {
 	case s.Matched == 0:
 		return "Completeness was not checked: no seal covers any of these events."
 	}
+
 	until := s.Until.UTC().Format(time.DateTime) + " UTC"
 	text := fmt.Sprintf("Complete up to %s, according to %s.", until, plural(uint64(s.Matched), "seal", "seals"))
 	if s.Unsealed > 0 {
 		text += fmt.Sprintf(" No seal covers the last %s.", plural(s.Unsealed, "event", "events"))
 	}
+
 	// Two ledgers can share a mailbox. But a ledger that replaces a deleted one looks the same, and its own seals match.
 	if s.OtherLedgers > 0 {
 		text += fmt.Sprintf(" Not compared: %s of other ledgers, such as %s. This record may have replaced them: ask for theirs.",

@@ -20,16 +20,19 @@ func (w *opsAuditor) checkResolution(ev *eventstore.Recorded, s *opState, r *op.
 		}
 		return
 	}
+
 	h := endHeader(&s.op)
 	p := w.policyOf(ev, h.OpID, r.PolicySerial, h.At)
 	if p == nil {
 		return
 	}
+
 	site := w.snapshot.site(h.Agent)
 	d := gate.Resolve(h.At, p.policy, site, r.Envelope)
 	if !d.Allowed() {
 		d = gate.Resolve(h.At.Add(-claimDelay), p.policy, site, r.Envelope)
 	}
+
 	expected := describeDecision(gate.Signed, r.Signers, r.Role, r.PolicySerial, r.PayloadSHA256, s.op.Nonce)
 	found := fmt.Sprintf("%s: %s", d.Reason, d.Detail)
 	if d.Allowed() {
@@ -43,6 +46,7 @@ func (w *opsAuditor) checkResolution(ev *eventstore.Recorded, s *opState, r *op.
 		w.find(ResolutionDiffers, ev, h.OpID, "as on record: "+expected, "decided again: "+found)
 		return
 	}
+
 	w.counts.Resolutions++
 	w.counts.Signatures += uint64(len(d.Signers))
 }

@@ -124,6 +124,7 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 	if sound {
 		loaded, sound = decode[gate.Loaded](a.main, e, gate.TypeLoaded)
 	}
+
 	switch {
 	case !sound:
 	case loaded.Serial != p.serial:
@@ -135,13 +136,14 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 		if p.policy, err = gate.Compile(loaded.Policy, p.serial); err != nil {
 			bad("a policy without errors", err.Error())
 		} else if a.isUnknown(loaded.Policy) {
-			// It decides all the same, so that the report shows what it allowed.
+			// The audit still applies this policy, so that the report shows what it allowed.
 			a.main.find(UnknownPolicy, e, "", "one of the policies that the auditor knows",
 				fmt.Sprintf("policy %d of %s, put in force by instance %s", p.serial, stamp(loaded.At), loaded.Instance))
 		}
 	}
+
 	if p.before != nil && p.before.serial >= p.serial {
-		return // a reported repetition: the first one stays
+		return // the duplicate is already reported, and the first policy stays in force
 	}
 	p.at = loaded.At
 	if p.policy != nil && p.before != nil && p.before.policy != nil {
@@ -149,11 +151,13 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 			a.policyChanges.add(p.at, change)
 		}
 	}
+
 	a.main.counts.Policies++
 	a.snapshot.policy = p
 	if p.before != nil {
 		p.before.replaced = p.at
 	}
+
 	for q, kept := p, 0; q.before != nil; q, kept = q.before, kept+1 {
 		if kept == keptPolicies {
 			a.snapshot.forgot, q.before = q.before.serial, nil

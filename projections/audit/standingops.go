@@ -22,6 +22,7 @@ func (w *opsAuditor) opUnderStanding(ev *eventstore.Recorded, s *opState) {
 	if s.op.Started == nil || s.op.Started.Standing == nil {
 		return
 	}
+
 	under, started := s.op.Started.Standing, s.op.Started
 	var u *usedOp
 	var terms signedop.StandingOrder
@@ -34,11 +35,13 @@ func (w *opsAuditor) opUnderStanding(ev *eventstore.Recorded, s *opState) {
 	if o != nil && o.hasUse(under.Use) && o.uses[under.Use-1].Nonce == s.op.Nonce {
 		u, counted = o.ops[under.Use-1], o.uses[under.Use-1].Document
 	}
+
 	exceeds := func(expected, found string) {
 		if !damaged {
 			w.find(StandingExceeded, ev, s.op.OpID, expected, found)
 		}
 	}
+
 	switch ev.Type {
 	case op.TypeStarted:
 		if u == nil {
@@ -130,11 +133,13 @@ func (a *auditor) checkStanding() {
 	exceeds := func(u *usedOp, expected, found string) {
 		a.main.find(StandingExceeded, u.event.recorded(), "", expected, found)
 	}
+
 	numbers := make(map[number][]destroyed)
 	for _, o := range a.standing.orders {
 		if o.damaged || o.order == nil {
 			continue
 		}
+
 		terms := o.order.Unverified()
 		var sent []*usedOp
 		for i, u := range o.ops {
@@ -151,6 +156,7 @@ func (a *auditor) checkStanding() {
 				numbers[n] = append(numbers[n], destroyed{*g, u})
 			}
 		}
+
 		slices.SortFunc(sent, func(x, y *usedOp) int { return x.at.Compare(y.at) })
 		times := make([]time.Time, 0, len(sent))
 		for _, u := range sent {
@@ -160,6 +166,7 @@ func (a *auditor) checkStanding() {
 			}
 		}
 	}
+
 	for n, all := range numbers {
 		slices.SortFunc(all, func(x, y destroyed) int { return x.op.at.Compare(y.op.at) })
 		for i := 1; i < len(all); i++ {
@@ -192,6 +199,7 @@ func (a *auditor) standingEvent(e *eventstore.Recorded) {
 		a.main.counts.Unchecked++
 		return
 	}
+
 	bad := func(kind Kind, expected, found string) {
 		if s != nil {
 			s.damaged = true
@@ -205,6 +213,7 @@ func (a *auditor) standingEvent(e *eventstore.Recorded) {
 		a.main.counts.Unchecked++
 		return
 	}
+
 	ev, err := standing.Decode(e.Type, e.Data)
 	switch {
 	case errors.Is(err, op.ErrUnknownEvent):
@@ -214,6 +223,7 @@ func (a *auditor) standingEvent(e *eventstore.Recorded) {
 		bad(BadEvent, "data in the form of "+e.Type, err.Error())
 		return
 	}
+
 	if h := standing.HeaderOf(ev); h.Epoch > 0 {
 		a.main.checkLed(e, h.Agent, h.Instance, h.Epoch)
 	}
@@ -323,6 +333,7 @@ func (a *auditor) standingUsed(
 		bad(Contradiction, "the document of the op that is counted", "another one")
 		return
 	}
+
 	a.main.counts.StandingUses++
 	terms := s.order.Unverified()
 	use := gate.StandingUse{Nonce: ev.Nonce, Document: ev.DocumentSHA256, At: ev.At, Destroys: guestTaken(doc)}
@@ -335,12 +346,14 @@ func (a *auditor) standingUsed(
 	if ev.DestroyedHere != nil {
 		use.DestroyedHere = *ev.DestroyedHere
 	}
+
 	counted := use.At
 	if n := len(s.times); n > 0 && counted.Before(s.times[n-1]) {
 		counted = s.times[n-1] // a use that is dated back must not escape a limit
 	}
 	s.uses, s.times = append(s.uses, use), append(s.times, counted)
 	s.ops = append(s.ops, &usedOp{event: placeOf(e), own: ev.Own, snapshot: ev.Snapshot, waits: doc.SetAside != ""})
+
 	exceeds := func(expected, found string) { a.main.find(StandingExceeded, e, "", expected, found) }
 	if doc.RequestedBy != terms.Client || !slices.Contains(terms.Classes, doc.Class) {
 		exceeds(fmt.Sprintf("%v for %s", terms.Classes, terms.Client), fmt.Sprintf("%s for %s", doc.Class, doc.RequestedBy))
@@ -353,6 +366,7 @@ func (a *auditor) standingUsed(
 	} else if over := s.overRenewedLimit(); over.Exists() {
 		exceeds(limitWords(terms.Limits), over.String())
 	}
+
 	if expected, found := skipsBin(terms, doc, ev.At); expected != "" {
 		exceeds(expected, found)
 	}
@@ -360,6 +374,7 @@ func (a *auditor) standingUsed(
 		found := fmt.Sprintf("one %s after the first, according to the service", ev.At.Sub(*before))
 		exceeds(secondGuest(terms.Client, use.Destroys.VMID), found)
 	}
+
 	matchesName := func(pattern string) bool {
 		matches, _ := path.Match(pattern, doc.Params.Snapshot) // a malformed pattern matches nothing
 		return matches

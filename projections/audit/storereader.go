@@ -98,6 +98,7 @@ func (s *StoreReader) Events(ctx context.Context, filter eventstore.Filter) iter
 		if s.measured {
 			s.last, _ = s.ledger.Newest(ctx) // only the progress needs it
 		}
+
 		cursor := s.from
 		s.at, _ = cursor.Position()
 		for damaged := 0; ; {
@@ -120,6 +121,7 @@ func (s *StoreReader) Events(ctx context.Context, filter eventstore.Filter) iter
 			if corrupt == nil {
 				return
 			}
+
 			store, can := s.ledger.(eventstore.Stepper)
 			if can {
 				cursor, can = store.Step(cursor)
@@ -128,6 +130,7 @@ func (s *StoreReader) Events(ctx context.Context, filter eventstore.Filter) iter
 				yield(eventstore.Recorded{}, corrupt)
 				return
 			}
+
 			damaged++
 			s.at, _ = cursor.Position()
 			if !yield(eventstore.Recorded{}, &UnreadableError{Position: s.at, Why: corrupt.Error()}) {

@@ -78,10 +78,12 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		return nil, fmt.Errorf("nonce: %q is not a nonce or a prefix of one: give at least %d lower-case hex digits",
 			SafeLine(given), MinPrefix)
 	}
+
 	events, gaps, history, err := collect(ctx, src, given)
 	if err != nil {
 		return nil, err
 	}
+
 	own, adoptions, attempts, damaged := splitEvents(&events)
 	writer := newStoryWriter(string(src.LedgerID()), events)
 	requested, requestHeadline := writer.requestSteps(events)
@@ -96,18 +98,21 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		}
 		return nil, ErrNotOnRecord
 	}
+
 	subset, _ := src.(*ledgerSubset)
 	isExcerpt := subset != nil && subset.isExcerpt
 	r, err := Verify(ctx, &ledgerSubset{ledger: src.LedgerID(), events: events, isExcerpt: isExcerpt}, Options{Workers: 1})
 	if err != nil {
 		return nil, err
 	}
+
 	s := neverRan(string(src.LedgerID()), given)
 	if len(own) > 0 {
 		s = writer.write(own)
 	} else if requestHeadline != "" {
 		s.Headline = requestHeadline + lapsedApprovals(events) + "; " + s.Headline
 	}
+
 	waited, guestHeadline := guestSteps(events, given)
 	if guestHeadline != "" {
 		if strings.Contains(guestHeadline, guestStates[bin.StateKept]) { // say it once
@@ -117,6 +122,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		streams := guestStreamsOf(events)
 		s.waitingGuest = strings.TrimPrefix(streams[len(streams)-1], bin.StreamPrefix)
 	}
+
 	s.Steps = append(s.Steps, slices.Concat(requested, waited, lateNoSteps(events))...)
 	s.NotRerun = r.NotRerun
 	s.Findings, s.Refusals = []Finding{}, []Refusal{}
@@ -125,6 +131,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 			s.Findings = append(s.Findings, f)
 		}
 	}
+
 	for i := range adoptions {
 		s.Steps = append(s.Steps, adoptionStep(&adoptions[i], attempts))
 	}
@@ -155,6 +162,7 @@ func splitEvents(events *[]eventstore.Recorded) (own, adoptions []eventstore.Rec
 		if !strings.HasPrefix(string(e.Stream), op.StreamPrefix) {
 			continue
 		}
+
 		own = append(own, e)
 		ev, err := op.Decode(e.Type, e.Data)
 		if err != nil {
@@ -168,6 +176,7 @@ func splitEvents(events *[]eventstore.Recorded) (own, adoptions []eventstore.Rec
 			tasks[eventstore.StreamID(op.UPIDStream(run.UPID))] = true
 		}
 	}
+
 	*events = slices.DeleteFunc(*events, func(e eventstore.Recorded) bool {
 		if !strings.HasPrefix(string(e.Stream), upidPrefix) {
 			return false
@@ -240,10 +249,12 @@ func collect(
 			return events, gaps, history, err
 		}
 	}
+
 	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, op.LateNoPrefix+given, request.StreamPrefix+given)
 	prefixes = append(prefixes, agentPrefix, upidPrefix, gatePrefix, standing.Register)
 	prefixes = append(prefixes, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)
 	filter := eventstore.Filter{StreamPrefixes: prefixes}
+
 	var found []string
 	ownEvents := 0
 	for e, err := range src.Events(ctx, filter) {
@@ -270,6 +281,7 @@ func collect(
 		default:
 			ownEvents++
 		}
+
 		if ownEvents <= maxStoryEvents {
 			events = append(events, e)
 		}

@@ -48,6 +48,7 @@ func addWait(in *request.Streams, events []eventstore.Recorded) {
 		if string(e.Stream) != in.Guest.Stream {
 			continue
 		}
+
 		ev, err := bin.Decode(e.Type, e.Data)
 		if err != nil {
 			return
@@ -57,6 +58,7 @@ func addWait(in *request.Streams, events []eventstore.Recorded) {
 		if err != nil {
 			return
 		}
+
 		in.Guest = g
 		if g.Request == n || slices.Contains(g.Replaced, n) {
 			in.Wait = g

@@ -70,6 +70,7 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		if sound {
 			sound = o.Apply(recordOf(e)) == nil
 		}
+
 		step := Step{Revision: uint64(e.Revision), Position: uint64(e.Position), At: e.RecordedAt, Event: SafeLine(e.Type)}
 		if ev, err := op.Decode(e.Type, e.Data); err == nil {
 			step.At = op.HeaderOf(ev).At
@@ -77,6 +78,7 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		} else {
 			step.Text = "it can't be read: " + err.Error()
 		}
+
 		step.Text = SafeLine(step.Text)
 		for i, d := range step.Details {
 			step.Details[i] = SafeLine(d)
@@ -86,6 +88,7 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		}
 		s.Steps = append(s.Steps, step)
 	}
+
 	s.OpID = o.OpID
 	s.State = o.State
 	s.Since = o.Since
@@ -104,6 +107,7 @@ func (t *storyWriter) headline(o *op.Op, sound bool) string {
 	if !sound {
 		return what + ": its record is unreadable, so nothing proves the later events"
 	}
+
 	switch o.State {
 	case op.StateSucceeded:
 		if o.Succeeded.Resolution != nil {
@@ -150,6 +154,7 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 			text = fmt.Sprintf("The call was announced: %s %s, with the credential of its caller.", e.Request.Method, e.Request.URI())
 			details = append(details, "the token "+e.Credential+" has no rights, and marks the attempt on the host")
 		}
+
 		details = append(details, "right before, the host showed "+observedWords(e.Observed))
 		if about := subjectWords(e.Observed); about != "" {
 			details = append(details, "and "+about)
@@ -202,6 +207,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		submitted += ", " + request.UnderOrderOf(peopleOf(e.Signers))
 	}
 	details = append(details, submitted)
+
 	if u, err := signedop.Parse(e.Envelope); err == nil {
 		d := u.UnverifiedDocument()
 		details = append(
@@ -211,6 +217,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 			"the writ expects: "+expectWords(d.Expect),
 		)
 	}
+
 	for _, s := range e.Signers {
 		signed := fmt.Sprintf("signed by %s as %s, with key %s", s.Person, e.Role, s.Key)
 		if e.Standing != nil {
@@ -226,6 +233,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		details = append(details, "it takes nothing away, and a rule of the policy lets its caller run it without a signature")
 	}
 	details = append(details, "facts about the target: "+factsWords(e.Target, e.Facts))
+
 	l, ok := t.policies[e.PolicySerial]
 	if !ok {
 		return text, append(details, fmt.Sprintf("decided by policy %d, which is not on record", e.PolicySerial))
@@ -234,9 +242,10 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	if err != nil {
 		return text, append(details, fmt.Sprintf("decided by policy %d, whose record can't be read", e.PolicySerial))
 	}
-	if e.Standing != nil || e.Class.Recycles() { // that also depended on other records
+	if e.Standing != nil || e.Class.Recycles() { // these decisions also depended on other records
 		return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s", e.PolicySerial, stamp(l.At)))
 	}
+
 	site := gate.Site{Agent: e.Agent, Ledger: t.audience(at)}
 	sub := gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Caller: e.SubmittedBy, SetAside: t.setAside}
 	auth, d := gate.Authenticate(e.At, p, site, sub)
@@ -332,6 +341,7 @@ func (t *storyWriter) requestSteps(events []eventstore.Recorded) (steps []Step, 
 			steps = append(steps, otherStreamStep(e, e.RecordedAt, "it can't be read: "+err.Error()))
 			continue
 		}
+
 		var text string
 		var details []string
 		switch ev := ev.(type) {
@@ -359,6 +369,7 @@ func (t *storyWriter) requestSteps(events []eventstore.Recorded) (steps []Step, 
 			text = "The request expired."
 			headline = "it was requested, and expired before it ran"
 		}
+
 		step := otherStreamStep(e, request.HeaderOf(ev).At, text)
 		for _, d := range details {
 			step.Details = append(step.Details, SafeLine(d))
@@ -381,15 +392,17 @@ func lapsedApprovals(events []eventstore.Recorded) (words string) {
 			}
 		}
 	}
+
 	policy, err := gate.Compile(newest.Policy, newest.Serial)
 	if err != nil || len(h.Approvals) == 0 {
 		return ""
 	}
-	envelope, _ := h.Envelope() // Parse then fails
+	envelope, _ := h.Envelope() // after an error, Parse fails too
 	u, err := signedop.Parse(envelope)
 	if err != nil {
 		return ""
 	}
+
 	counted := gate.CountApprovals(TimeOf(&events[len(events)-1]), policy, u).Signatures
 	for _, a := range h.Approvals {
 		if !slices.ContainsFunc(counted, func(s gate.SignatureState) bool { return s.Person == a.Person && s.Fault == "" }) {

@@ -160,6 +160,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	if r.Stopped != "" {
 		fmt.Fprintf(&b, "Reading stopped: %s\n", r.Stopped)
 	}
+
 	table(&b, "Findings", r.KindRows())
 	for i, f := range r.Findings {
 		fmt.Fprintf(&b, "\n  %d. %s  %s\n     expected  %s\n     found     %s\n", i+1, f.Kind, f.Where(), f.Expected, f.Found)
@@ -167,6 +168,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	if n := r.Omitted(); n > 0 {
 		fmt.Fprintf(&b, "\n  and %d more\n", n)
 	}
+
 	table(&b, "Alarms on record", r.Alarms.Rows())
 	table(&b, "Changes of the policy", r.PolicyChanges.Rows())
 	table(&b, "Ops", r.OpRows())
@@ -266,12 +268,14 @@ func (s *Story) WriteText(w io.Writer) error {
 			fmt.Fprintf(&b, "  - %s\n", d)
 		}
 	}
+
 	for _, r := range s.Refusals {
 		fmt.Fprintf(&b, "\nRefused %s (%s): a %s for a nonce that begins like this one\n",
 			plural(uint64(r.Times), "time", "times"), r.Reason, r.Of)
 		fmt.Fprintf(&b, "  - the last time at %s, submitted by %s: %s\n",
 			r.Last.UTC().Format(time.RFC3339), orUnknown(r.SubmittedBy), r.Detail)
 	}
+
 	if len(s.Findings) == 0 && s.State != op.Absent {
 		fmt.Fprint(&b, "\nAll ids, chain hashes, transitions, signatures and decisions were checked and hold.\n")
 	}

@@ -51,26 +51,30 @@ func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headl
 			steps = append(steps, slices.DeleteFunc(wait, func(s Step) bool { return !own && s.Event != bin.TypeKept })...)
 			wait, own = nil, false
 		}
+
 		for i := range events {
 			e := &events[i]
 			if string(e.Stream) != stream {
 				continue
 			}
+
 			ev, err := bin.Decode(e.Type, e.Data)
 			if err == nil {
 				g.Events = uint64(e.Revision) // an excerpt omits earlier waits
 				g, err = g.Apply(ev)
 			}
 			if err != nil {
-				break // a finding says so
+				break // a finding reports the damage
 			}
+
 			switch {
 			case e.Type == bin.TypeOrdered:
 				flush()
 			case e.Type == bin.TypeUnchanged && wait[len(wait)-1].Event == e.Type:
-				wait = wait[:len(wait)-1] // one is made every day
+				wait = wait[:len(wait)-1] // show only the newest of the daily checks
 			}
 			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(guestWords(g, ev))))
+
 			own = own || strings.HasPrefix(string(g.Request), given)
 			if own {
 				headline = SafeLine(g.Name() + " " + guestStates[g.State])

@@ -53,6 +53,7 @@ func intentWords(in op.Intent) string {
 	w.add("snapshot", p.Snapshot)
 	w.add("archive", p.Archive)
 	w.add("storage", p.Storage)
+
 	for _, x := range []struct {
 		name  string
 		value *bool
@@ -77,6 +78,7 @@ func intentWords(in op.Intent) string {
 		w.add("timeout", plural(uint64(max(0, *p.Timeout)), "second", "seconds"))
 	}
 	w = append(w, p.RestoreOptions()...)
+
 	text := fmt.Sprintf("%s on %s", in.Class, in.Target)
 	if len(w) > 0 {
 		text += " with " + w.String()
@@ -110,6 +112,7 @@ func observedWords(s op.Observed) string {
 	if !s.Found {
 		return "no such target"
 	}
+
 	var w phrase
 	if s.VMID != 0 {
 		w.add(string(s.Type), strconv.Itoa(s.VMID))
@@ -123,6 +126,7 @@ func observedWords(s op.Observed) string {
 	w.add("config digest", s.Digest)
 	w.add("without its uid", s.DigestBeforeUID)
 	w.add("MAC addresses", strings.Join(s.MACs, " "))
+
 	w.add("status", s.Status)
 	w.add("volumes", strings.Join(s.Volumes, " "))
 	w.add("unreferenced volumes", strings.Join(s.Stray, " "))
@@ -131,6 +135,7 @@ func observedWords(s op.Observed) string {
 	w.addIf(s.Template, "a template")
 	w.addIf(s.HAManaged, "managed by HA")
 	w.add("HA state", s.HAState)
+
 	w.add("clones", strings.Join(s.Clones, " "))
 	w.add("replication", strings.Join(s.Replication, " "))
 	w.add("volumes used by", strings.Join(s.Users, ", "))
@@ -150,6 +155,7 @@ func subjectWords(s op.Observed) string {
 	}
 	w.volume("archive", s.Archive)
 	w.volume("volume", s.Volume)
+
 	if p := s.Pool; p != nil {
 		w = append(w, p.Pool.String())
 		w.bytes("of", p.Size)
@@ -157,6 +163,7 @@ func subjectWords(s op.Observed) string {
 		w.add("with the storages", strings.Join(p.Storages, " "))
 		w.add("used by", strings.Join(p.Users, " "))
 	}
+
 	if d := s.Disk; d != nil {
 		w.add("disk", d.Path)
 		w.add("serial", d.Serial)
@@ -198,6 +205,7 @@ func expectWords(x signedop.Expect) string {
 	w.add("writ id", x.WritID)
 	w.add("config digest", x.Digest)
 	w.add("status", x.Status)
+
 	if r := x.Run; r != nil {
 		w.seconds("running since", r.Started)
 		if r.PID != 0 {
@@ -209,6 +217,7 @@ func expectWords(x signedop.Expect) string {
 	}
 	w.list("MAC addresses", "no network", x.MACs)
 	w.list("volumes", "no volume", x.Volumes)
+
 	if x.Snapshot != nil {
 		w.seconds("the snapshot made", x.Snapshot.Time)
 	}

@@ -23,6 +23,7 @@ func (f Ledger) announce(ctx context.Context, e *notice.Event, rec eventstore.Re
 	var policy gate.Loaded
 	var rollback op.RollbackAccepted
 	var sealed seal.Sealed
+
 	switch {
 	// The first policy, at revision 0, isn't a change.
 	case rec.Type == gate.TypeLoaded && rec.Revision > 0 && op.Unmarshal(rec.Data, &policy) == nil:

@@ -25,6 +25,7 @@ func OfChange(l change.Entry, agent, instance string) *notice.Event {
 		ID: fmt.Sprintf("%s-%s-%d", cmp.Or(l.ID, instance), l.Kind, l.At.UnixNano()), Time: l.At, Kind: notice.ChangeEvent,
 		Agent: agent, Instance: instance, Change: l.ID,
 	}
+
 	switch {
 	case l.Gap != nil:
 		e.Type, e.Outcome = "ChangesMissed", notice.Failure

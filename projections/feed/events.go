@@ -57,10 +57,12 @@ func (f Ledger) EventOf(ctx context.Context, rec eventstore.Recorded) (*notice.E
 	if err != nil || event.Collected == "" || !strings.HasPrefix(stream, event.Stream) {
 		return nil, nil //nolint:nilnil,nilerr // not for collectors; audits report unreadable events
 	}
+
 	e := &notice.Event{
 		ID: op.ID(rec.ID).String(), Type: rec.Type, Kind: event.Collected, Time: rec.RecordedAt, Agent: f.Agent,
 		Message: event.Describe(),
 	}
+
 	var requested op.Nonce // the request that names the event's target
 	switch v := event.Value.(type) {
 	case op.Event:
@@ -120,11 +122,13 @@ func (f Ledger) EventOf(ctx context.Context, rec eventstore.Recorded) (*notice.E
 			return nil, err
 		}
 	}
+
 	if requested != "" {
 		if err := f.describeRequest(ctx, e, requested); err != nil {
 			return nil, err
 		}
 	}
+
 	e.Nonce = strings.TrimSuffix(e.Nonce, "…")
 	e.Message, e.Reason = text.Shorten(e.Message, MaxMessage), text.Shorten(e.Reason, maxReason)
 	return e, nil

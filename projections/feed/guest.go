@@ -31,6 +31,7 @@ func (f Ledger) describeGuestOfOp(ctx context.Context, e *notice.Event, rec even
 		if earlier.Position > rec.Position {
 			break
 		}
+
 		event, _ := op.Decode(earlier.Type, earlier.Data) // an unreadable event adds nothing
 		switch event := event.(type) {
 		case *op.Started:

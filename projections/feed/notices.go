@@ -29,6 +29,7 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 	if slices.Contains(announcedStreams, string(e.Stream)) {
 		return f.announce(ctx, new(notice.Event), e)
 	}
+
 	if e.Type == op.TypeSucceeded || e.Type == op.TypeFailed {
 		event, err := op.Decode(e.Type, e.Data)
 		if err != nil {
@@ -40,6 +41,7 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		}
 		return notice.UnderUndo(notice.OfOp(event, doc), undoOf(ctx, f.StandingOrders, doc.StandingOrder)), nil
 	}
+
 	if e.Type == hostversion.TypeSeen {
 		var seen hostversion.Seen
 		if op.Unmarshal(e.Data, &seen) != nil {
@@ -47,6 +49,7 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		}
 		return notice.OfRelease(op.ID(e.ID), seen), nil
 	}
+
 	if string(e.Stream) == outside.Stream {
 		event, err := outside.Decode(e.Type, e.Data)
 		if err != nil {
@@ -54,6 +57,7 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		}
 		return notice.OfOutside(op.ID(e.ID), event), nil
 	}
+
 	if slices.Contains([]string{bin.TypeDayMoved, bin.TypeStranded, bin.TypeFailed, bin.TypeKept}, e.Type) {
 		event, err := bin.Decode(e.Type, e.Data)
 		if err != nil {
@@ -66,6 +70,7 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 			return notice.OfWait(r, d, event.Head().At)
 		})
 	}
+
 	n, ok := request.NonceOfStream(string(e.Stream))
 	switch {
 	case ok && e.Type == request.TypeMade:

@@ -86,6 +86,7 @@ func (b *Bin) update(ctx context.Context) error {
 		if _, err := b.ledger.Newest(ctx); err != nil {
 			return err
 		}
+
 		guests := make(map[int]*bin.Guest)
 		err := b.view.ReadCaughtUp(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
 			b.from = applied
@@ -100,10 +101,12 @@ func (b *Bin) update(ctx context.Context) error {
 		}
 		b.guests = guests
 	}
+
 	// The view also moves past the events of other streams, which the next update then needn't search.
 	reached, _ := b.from.Position()
 	applied, _ := b.view.Lag().Applied.Position()
 	reached = max(reached, applied)
+
 	changed := make(map[string]bool)
 	for e, err := range b.ledger.ReadAll(ctx, b.from, View{}.Filter()) {
 		if err != nil {
@@ -114,6 +117,7 @@ func (b *Bin) update(ctx context.Context) error {
 			changed[string(e.Stream)] = true
 		}
 	}
+
 	if len(changed) > 0 {
 		guests := maps.Clone(b.guests)
 		maps.DeleteFunc(guests, func(_ int, g *bin.Guest) bool { return changed[g.Stream] })
@@ -128,6 +132,7 @@ func (b *Bin) update(ctx context.Context) error {
 		}
 		b.guests = guests
 	}
+
 	if reached > 0 {
 		b.from = eventstore.After(reached)
 	}

@@ -45,6 +45,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if !bin.IsStream(stream) {
 		return nil
 	}
+
 	r := row{Guest: bin.New(stream)}
 	for _, key := range []string{present + stream, gone + stream} {
 		stored, err := projections.Row[row](ctx, view, key)
@@ -57,6 +58,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 			break
 		}
 	}
+
 	if !r.Corrupt {
 		event, err := bin.Decode(e.Type, e.Data)
 		if err == nil {
@@ -64,6 +66,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		}
 		r.Corrupt = err != nil
 	}
+
 	if r.Guest.State == bin.StateGone {
 		view.SetValue(gone+stream, r)
 	} else {

@@ -142,6 +142,7 @@ func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err er
 	if q.After != nil && q.After.Format != format {
 		return page, &ForeignCursorError{q.After.Format, format}
 	}
+
 	at, end := q.bounds()
 	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		examined := 0
@@ -156,6 +157,7 @@ func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err er
 				page.Next = &d.Cursor
 				return nil
 			}
+
 			examined++
 			if err := op.Unmarshal(e.Value, &d); err != nil {
 				return fmt.Errorf("an entry of the view can't be read, rebuild the view: %w", err)

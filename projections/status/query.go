@@ -163,6 +163,7 @@ func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, er
 	if err := o.view.CheckBuilt(ctx); err != nil {
 		return nil, err
 	}
+
 	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
 		if len(prefix) == op.OpIDDigits {
 			attempt, err := list(ctx, view, Query{OpID: prefix, Limit: 1})
@@ -172,6 +173,7 @@ func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, er
 				all = append(all, attempt.Ops[0].Nonce)
 			}
 		}
+
 		for e, err := range view.Scan(ctx, byNonce+prefix) {
 			if err != nil {
 				return err
@@ -225,6 +227,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 		}
 		at, end = sortKey(found), min(end, sortKey(found)+"\x00")
 	}
+
 	from, indexed := rows, false
 	switch {
 	case len(q.States) > 0 && !slices.ContainsFunc(q.States, func(s State) bool { return !slices.Contains(unendedStates, s) }),
@@ -233,6 +236,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 	case q.VMID != 0:
 		from, indexed = guestKey(q.VMID), true
 	}
+
 	examined := 0
 	for e, err := range view.ScanFrom(ctx, from, from+string(at)) {
 		key := sortKey(strings.TrimPrefix(e.Key, from))
@@ -245,6 +249,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 			page.Next = &Cursor{format, key}
 			return page, nil
 		}
+
 		examined++
 		data := e.Value
 		if indexed {
@@ -256,6 +261,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 		if err := r.parse(data); err != nil {
 			return Page{}, fmt.Errorf("list ops: %w", err)
 		}
+
 		omitted, err := q.omits(ctx, view, &r)
 		if err != nil {
 			return Page{}, fmt.Errorf("list ops: %w", err)
@@ -383,6 +389,7 @@ const day = 24 * time.Hour
 func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 	q.After = nil
 	c.Lag = o.view.Lag() // before the snapshot, which is then at least as recent
+
 	type key struct {
 		day     int64
 		class   op.Class
@@ -391,11 +398,13 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 	groups := make(map[key]int)
 	people := make(map[string]bool)
 	examined := 0
+
 	first := q.From.Truncate(time.Second)
 	offset := first.Unix() % int64(day/time.Second)
 	if first.IsZero() {
 		offset = 0
 	}
+
 	at, end := q.bounds()
 	c.Complete = true
 	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
@@ -410,6 +419,7 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 				c.Complete = false
 				return nil
 			}
+
 			examined++
 			var r row
 			if err := r.parse(e.Value); err != nil {
@@ -423,6 +433,7 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 			if omitted || !q.listsAt(rowKey, &found) || !q.matchesButPerson(&found) {
 				continue
 			}
+
 			for _, p := range found.people() {
 				people[p] = true
 			}
@@ -433,6 +444,7 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 		}
 		return nil
 	})
+
 	for k, n := range groups {
 		c.Groups = append(c.Groups, Group{Day: time.Unix(k.day, 0).UTC(), Class: k.class, Outcome: k.outcome, Ops: n})
 	}

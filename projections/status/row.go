@@ -91,17 +91,20 @@ func (r *row) follow(rec projections.Event) {
 	if r.Track, e = r.Follow(rec); e == nil {
 		return
 	}
+
 	h := op.HeaderOf(e)
 	if r.Next == 1 {
 		r.Began = h.At
 	}
 	r.Class, r.Target = h.Class, h.Target
+
 	switch e := e.(type) {
 	case *op.Started:
 		if h.Attempt > 1 {
 			r.Retried = h.At
 		}
 		r.Name = e.Facts.Name
+
 		// A new attempt: the stream has the details of the previous one.
 		r.Node = ""
 		r.UPID = ""
@@ -114,6 +117,7 @@ func (r *row) follow(rec projections.Event) {
 		r.Standing = ""
 		r.Blocked = false
 		r.Recalled = false
+
 		r.readDocument(e.Envelope)
 		if e.Class == op.GuestKeep {
 			r.Unmarks = e.Intent.Params.SetAside

@@ -154,6 +154,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		noteCall(view, e.Recorded)
 		return nil
 	}
+
 	nonceKey := byNonce + projections.Key(e.Stream)
 	at, known, err := view.Get(ctx, nonceKey)
 	if err != nil {
@@ -165,6 +166,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 			return err
 		}
 	}
+
 	r.follow(e)
 	if !known && r.State == op.StateVoided {
 		document, found, err := view.Get(ctx, asked+r.Nonce)
@@ -180,6 +182,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 			r.SetAside = "" // it never was its guest's order, so its end keeps no guest
 		}
 	}
+
 	if !known {
 		if err := r.takeCall(ctx, view); err != nil {
 			return err
@@ -187,12 +190,14 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		at = []byte(sortKeyOf(r.Began, e.Position))
 		view.Set(nonceKey, at)
 	}
+
 	view.SetValue(rows+string(at), &r)
 	if slices.Contains(unendedStates, r.state()) {
 		view.SetValue(unended+string(at), &r)
 	} else {
 		view.Delete(unended + string(at))
 	}
+
 	if r.OpID != "" {
 		view.Set(opIDKey(r.OpID), at)
 	}

@@ -157,6 +157,7 @@ func (s Suite) scan(t *testing.T) {
 func (s Suite) scanFrom(t *testing.T) {
 	v := s.Open(t)
 	commit(t, v, set("op", "x", "op/a", "1", "op/b", "2", "op/b\x00", "3", "op/\xff\xff", "4", "oq", "y"))
+
 	for _, tt := range []struct{ prefix, from, want string }{
 		{"op/", "", "1234"},
 		{"op/", "op/", "1234"},
@@ -229,6 +230,7 @@ func (s Suite) atomic(t *testing.T) {
 	v := s.Open(t)
 	const rounds = 300
 	commit(t, v, set("a", "0", "z", "0"))
+
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	for range 2 {
@@ -239,6 +241,7 @@ func (s Suite) atomic(t *testing.T) {
 					return
 				default:
 				}
+
 				var seen []string
 				for e, err := range v.Scan(t.Context(), "") {
 					if err != nil {
@@ -254,11 +257,13 @@ func (s Suite) atomic(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range rounds {
 		n := fmt.Sprint(i)
 		commit(t, v, set("a", n, "z", n))
 		expect(t, v, "a", n, true)
 	}
+
 	close(stop)
 	wg.Wait()
 }

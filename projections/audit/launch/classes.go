@@ -211,6 +211,7 @@ func requestOf(in op.Intent, node string) op.Request {
 	if isSet(in.Params.LeaveProtected) {
 		form.Del("delete")
 	}
+
 	if in.Class == op.RestoreOverwrite {
 		if g := in.Target.Guest; g != nil && g.Type == op.LXC {
 			form.Set("ostemplate", in.Params.Archive)
@@ -226,6 +227,7 @@ func requestOf(in op.Intent, node string) op.Request {
 			}
 		}
 	}
+
 	return op.Request{Method: method, Path: n.fill(path), Query: form.Encode()}
 }
 

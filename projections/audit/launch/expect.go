@@ -73,10 +73,12 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 			same(field, inOrder(expected), inOrder(found))
 		}
 	}
+
 	same("type", string(g.Type), string(seen.Type))
 	if g.VMID != seen.VMID {
 		add("vmid", strconv.Itoa(g.VMID), strconv.Itoa(seen.VMID))
 	}
+
 	digest := seen.Digest
 	if gainedUID := x.UID == "" && seen.UID != ""; gainedUID && seen.DigestBeforeUID != "" {
 		digest = seen.DigestBeforeUID
@@ -92,6 +94,7 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 			same(f.field, f.expected, f.found)
 		}
 	}
+
 	if g.Type == op.QEMU {
 		same("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID) // one that was gained or lost counts too
 		same("vmgenid", x.VMGenID, seen.VMGenID)
@@ -102,6 +105,7 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 	if x.CTime != nil && *x.CTime != seen.CTime {
 		add("ctime", strconv.FormatInt(*x.CTime, 10), strconv.FormatInt(seen.CTime, 10))
 	}
+
 	if r := x.Run; r != nil {
 		started := seen.NodeTime - seen.Uptime
 		if apart := started - r.Started; apart < -datedApart || apart > datedApart {
@@ -111,6 +115,7 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 			add("process", strconv.FormatInt(r.PID, 10), strconv.FormatInt(seen.PID, 10))
 		}
 	}
+
 	if x.MACs != nil {
 		list("macs", x.MACs, seen.MACs)
 	}
@@ -257,12 +262,14 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 	for _, wrong := range seen.Wrong.Strings() {
 		all = append(all, Difference{"only the guest's own volumes" + on, wrong})
 	}
+
 	for _, volid := range Removed(in, l.Observed) {
 		listed := slices.ContainsFunc(seen.Volumes, func(v op.ListedVolume) bool { return v.ID == volid })
 		if !listed && !slices.Contains(seen.Missing, volid) && seen.Wrong.Of(volid) == "" {
 			all = append(all, Difference{"volume " + volid + on, "not listed there"})
 		}
 	}
+
 	for _, v := range seen.Volumes {
 		want := v.Expected
 		if signed := planned[v.ID]; signed > 0 && want > 0 {
@@ -273,12 +280,14 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 			all = append(all, Difference{fmt.Sprintf("volume %s%s with %d bytes", v.ID, on, want), fmt.Sprintf("%d bytes", v.Size)})
 		}
 	}
+
 	for _, volid := range seen.Missing {
 		if size, there := planned[volid]; there {
 			expected := fmt.Sprintf("volume %s with %d bytes, as in the signed plan", volid, size)
 			all = append(all, Difference{expected, "missing on every node that was asked"})
 		}
 	}
+
 	// A plan that was signed shows which volumes are missing.
 	if len(seen.NotAsked) > 0 && x.Plan == "" {
 		for _, volid := range seen.Missing {

@@ -192,8 +192,8 @@ func (p *replay) tasksRead(e outside.TasksRead) {
 	}
 }
 
-// findExceptions adds those of operations and standing orders. It runs after the last event, because keys are removed and
-// outcomes are settled later.
+// findExceptions adds the exceptions of operations and standing orders. It runs after the last event, because keys are
+// removed and outcomes are settled later.
 func (p *replay) findExceptions() {
 	p.addShells()
 	for _, o := range p.Orders {
@@ -207,6 +207,7 @@ func (p *replay) findExceptions() {
 			}
 		}
 	}
+
 	told := make(map[string]bool)
 	for _, row := range p.Operations {
 		for _, x := range row.ownExceptions() {
@@ -218,12 +219,14 @@ func (p *replay) findExceptions() {
 				told[row.Order.Nonce+x.topic] = true
 				x.Text += " The CSV marks any further such operations under standing order " + row.Order.Nonce + "."
 			}
+
 			x.Title = row.What()
 			x.Op, x.Order = row.ID, row.Nonce
 			x.marked = true
 			p.Exceptions = append(p.Exceptions, x)
 		}
 	}
+
 	order := func(k Kind) int { return slices.IndexFunc(headings, func(h heading) bool { return h.Kind == k }) }
 	slices.SortStableFunc(p.Exceptions, func(a, b Exception) int {
 		return cmp.Or(cmp.Compare(order(a.Kind), order(b.Kind)), cmp.Compare(a.rank, b.rank), a.At.Compare(b.At))

@@ -25,6 +25,7 @@ func (p *replay) followNos(o *op.Op) {
 	if row != nil && o.State == op.StateFailedClean && o.Started != nil {
 		row.failedClaim = o.Started
 	}
+
 	if o.State == op.StateVoided {
 		in := request.Streams{Op: *o, Call: p.calls[o.Nonce]}
 		if row != nil {
@@ -35,6 +36,7 @@ func (p *replay) followNos(o *op.Op) {
 		}
 		p.addNo(in.Decline())
 	}
+
 	if o.State != op.StateSucceeded {
 		return
 	}

@@ -142,12 +142,14 @@ func (p *page) addGroup(l *layout, h heading) {
 	if len(all) == 0 {
 		return
 	}
+
 	first := all[:min(len(all), maxPerKind)]
 	part := fit(l, "exception", cardsOf(first), roomForKind)
 	for part.Omitted > 0 && len(first) > 0 && l.err == nil { // it counts cards, but the page must say how many exceptions it omits
 		first = first[:len(first)-part.Omitted]
 		part = fit(l, "exception", cardsOf(first), roomForKind)
 	}
+
 	part.Count, part.Omitted = len(all), len(all)-len(first)
 	p.Groups = append(p.Groups, group{h, part})
 	p.addOverflow(part, h.Kind, unmarked)

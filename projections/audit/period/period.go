@@ -140,6 +140,7 @@ func Build(
 		requested: make(map[int][]audit.GuestFact), goneAt: make(map[string]time.Time),
 		nos: make(map[int][]*request.No), calls: make(map[op.Nonce]*client.Order),
 	}
+
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
 		last = *e.Event
@@ -148,6 +149,7 @@ func Build(
 		}
 		p.observe(e)
 	}
+
 	var err error
 	if p.Audit, err = audit.Verify(ctx, src, o); err == nil {
 		err = p.Audit.AddChanges(ctx, changes, others...)
@@ -155,6 +157,7 @@ func Build(
 	if err != nil {
 		return nil, err
 	}
+
 	p.Last = audit.TimeOf(&last)
 	p.sumUp()
 	p.findExceptions()
@@ -174,6 +177,7 @@ func (p *replay) observe(e audit.Observed) {
 	if !p.periodEnded && !p.Until.IsZero() && orderStreams.Passes(rec.Stream) && !p.before(audit.TimeOf(rec)) {
 		p.listWaiting()
 	}
+
 	switch stream := string(rec.Stream); {
 	case strings.HasPrefix(stream, bin.StreamPrefix):
 		p.guestEvent(rec)

@@ -38,6 +38,7 @@ func (p *replay) requestEvent(rec *eventstore.Recorded) {
 	if err != nil {
 		return
 	}
+
 	if made, ok := event.(*request.Made); ok {
 		p.requests[n] = p.requestMade(*made)
 		delete(p.calls, n)
@@ -47,6 +48,7 @@ func (p *replay) requestEvent(rec *eventstore.Recorded) {
 			a.streams.Request = next
 		}
 	}
+
 	switch e := event.(type) {
 	case *request.Approved:
 		if k := p.keys.isNew(op.Signer{Person: e.Person, Key: e.Key}, e.At); k != nil {

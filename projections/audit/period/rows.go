@@ -91,11 +91,13 @@ func (p *replay) opEvent(e audit.Observed) {
 		p.damagedEvent(e)
 		return
 	}
+
 	p.active = o.Since
 	p.followNos(o)
 	if a := p.requests[o.Nonce]; a != nil {
 		a.streams.Op = *o
 	}
+
 	stream := string(e.Event.Stream)
 	row := p.rows[stream]
 	if e.Event.Type == op.TypeStarted {
@@ -111,6 +113,7 @@ func (p *replay) opEvent(e audit.Observed) {
 	if row != nil {
 		p.follow(row, e)
 	}
+
 	if !o.State.Final() {
 		return
 	}
@@ -203,6 +206,7 @@ func describe(in op.Intent) *Operation {
 		Target: audit.SafeLine(in.Target.String()),
 		VMID:   vmidOf(in.Target),
 	}
+
 	switch {
 	case in.Class == op.HostCall:
 		row.Action, row.Target = audit.SafeLine(cmp.Or(in.Params.CallTitle(), row.Action)), ""
@@ -227,6 +231,7 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	if writ != nil {
 		doc = writ.UnverifiedDocument()
 	}
+
 	in := p.requests[e.Nonce]
 	if in != nil && in.digest != e.PayloadSHA256 {
 		in = nil
@@ -235,6 +240,7 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	if in != nil {
 		by = in.by
 	}
+
 	newKeys := p.newAmong(e.Signers, e.At, p.newSignatures[e.Nonce])
 	if len(newKeys) > 0 { // a later attempt must not make them look established
 		p.newSignatures[e.Nonce] = newKeys
@@ -251,11 +257,13 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 			row.Approved = row.Order.Signed
 		}
 	}
+
 	if row.skipped = p.skippedWait(doc, e, in); row.skipped != "" && row.Order != nil {
 		row.skipped += fmt.Sprintf(" %s destroyed it %s %s.", row.Requester, row.Order.Under(), row.Order.Nonce)
 	} else if row.skipped != "" {
 		row.skipped += fmt.Sprintf(" %s requested that, and %s approved.", row.Requester, list(row.Approvers))
 	}
+
 	x := doc.Expect
 	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
 	row.Attempts, row.Attempted = e.Attempt, e.At
@@ -266,6 +274,7 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	if launch.TakesGuest(e.Intent) {
 		row.Backups = new(Backups)
 	}
+
 	if in != nil {
 		row.Via, row.Requested = in.via, in.made
 		if all := in.streams.Request.Approvals; len(all) > 0 {
@@ -326,6 +335,7 @@ func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Re
 	if o.Launching == nil {
 		row.Name = audit.SafeLine(s.Name)
 	}
+
 	switch {
 	case s.Outcome == request.OutcomeSucceeded:
 		row.Outcome = Done
@@ -334,12 +344,14 @@ func (p *replay) ended(row *Operation, o *op.Op, evidence *op.Evidence, r *op.Re
 	case s.Effect == op.EffectPartial:
 		row.Outcome = Partial
 	}
+
 	if len(s.LeftBehind) > 0 {
 		row.LeftBehind = texts(s.LeftBehind)
 	}
 	if more := reasonsBesides(row.Evidence, evidence); more != "" {
 		row.Evidence = strings.TrimPrefix(row.Evidence+"; "+more, "; ")
 	}
+
 	if r == nil {
 		return
 	}
@@ -390,9 +402,11 @@ func (p *replay) sumUp() {
 			p.listIfInPeriod(row, row.Attempted, p.Last)
 		}
 	}
+
 	byTime := func(a, b *Operation) int { return cmp.Or(a.Began.Compare(b.Began), cmp.Compare(a.first, b.first)) }
 	slices.SortFunc(p.Operations, byTime)
 	slices.SortFunc(p.outside, byTime)
+
 	seals := p.Audit.Seals
 	for _, row := range slices.Concat(p.Operations, p.outside) {
 		row.Sealed = seals != nil && seals.Failed == 0 && row.last <= seals.Events
@@ -403,6 +417,7 @@ func (p *replay) sumUp() {
 			}
 		}
 	}
+
 	p.listFreezes()
 	p.listStandingOrders()
 	p.tellStories()

@@ -28,6 +28,7 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	if !known {
 		w.guest = bin.New(stream)
 	}
+
 	day := w.guest.Day
 	e, err := bin.Decode(rec.Type, rec.Data)
 	if err == nil {
@@ -36,6 +37,7 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	if err != nil {
 		return
 	}
+
 	if a := p.requests[w.guest.Request]; a != nil && !slices.Contains(w.orders, a) {
 		w.orders, w.newest = append(w.orders, a), &a.streams
 		if rec.Type == bin.TypeReplaced {
@@ -45,12 +47,14 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	for _, a := range w.orders {
 		a.streams.Guest, a.streams.Wait = w.guest, w.guest
 	}
+
 	if keep, ok := e.(*bin.Kept); ok && w.newest != nil {
 		p.addNo(w.newest.Keep(keep))
 	}
 	if !w.guest.State.Active() {
 		w.orders = nil
 	}
+
 	p.waits[stream] = w
 	if w.guest.State == bin.StateGone {
 		delete(p.waits, stream)
@@ -115,6 +119,7 @@ func (p *replay) waitText(g bin.Guest, s request.Status) string {
 	case s.Phase == request.PhaseWaiting:
 		said += ", at least until " + when(cmp.Or(s.RunsAt, g.Day))
 	}
+
 	if s.Why != "" && p.VMID == 0 { // the reason can name other guests
 		said += fmt.Sprintf(" (%s)", text(s.Why))
 	}
@@ -124,6 +129,7 @@ func (p *replay) waitText(g bin.Guest, s request.Status) string {
 	if s.Damage != nil {
 		said += ". Warning: " + text(s.Damage.String())
 	}
+
 	switch order := p.orders[s.StandingOrder]; {
 	case order != nil:
 		return said + ". Removed " + order.Under() + "."
