@@ -84,6 +84,7 @@ func write(out io.Writer, packages []linkedPackage) error {
 	if err != nil {
 		return err
 	}
+
 	var text strings.Builder
 	text.WriteString("This program contains the following parts, under the following terms.\n")
 	text.WriteString("The source of each Go module is at https://pkg.go.dev/NAME@VERSION.\n")
@@ -92,6 +93,7 @@ func write(out io.Writer, packages []linkedPackage) error {
 		if len(p.licences) == 0 {
 			return fmt.Errorf("%s has no licence file in %s: find out whether it may be shipped", name, p.root)
 		}
+
 		for _, file := range slices.Sorted(maps.Keys(p.licences)) {
 			terms, err := os.ReadFile(file) //nolint:gosec // the file belongs to a linked module
 			if err != nil {
@@ -101,6 +103,7 @@ func write(out io.Writer, packages []linkedPackage) error {
 			fmt.Fprintf(&text, "\n==== %s: %s\n\n%s\n", name, inPart, bytes.TrimRight(terms, " \r\n"))
 		}
 	}
+
 	_, err = io.WriteString(out, text.String())
 	return err
 }

@@ -86,7 +86,7 @@ func main() {
 }
 
 // describe lists the parts of one program, which was built for several systems. Some parts are
-// there on one system alone.
+// only linked on one system.
 func describe(programs []string, version, date string) (document, error) {
 	all := sha256.New()
 	parts := make(map[string]part)
@@ -102,7 +102,8 @@ func describe(programs []string, version, date string) (document, error) {
 		}
 		all.Write(built)
 		path = info.Main.Path
-		// Lists of known faults have the standard library under this name.
+
+		// Vulnerability databases list the standard library under this name.
 		for _, m := range append(info.Deps, &debug.Module{Path: "stdlib", Version: strings.TrimPrefix(info.GoVersion, "go")}) {
 			if m.Replace != nil {
 				m = m.Replace
@@ -111,11 +112,13 @@ func describe(programs []string, version, date string) (document, error) {
 			parts[p.SPDXID] = p
 		}
 	}
+
 	writ := partOf(&debug.Module{Path: path, Version: "v" + version})
 	writ.SPDXID = program
 	writ.Name = "writ"
 	writ.VersionInfo = version
 	writ.LicenseConcluded, writ.LicenseDeclared = "Apache-2.0", "Apache-2.0"
+
 	d := document{
 		SPDXVersion: "SPDX-2.3", DataLicense: "CC0-1.0", SPDXID: list, Name: "writ-" + version,
 		DocumentNamespace: "https://" + path + "/spdx/" + version + "/" + hex.EncodeToString(all.Sum(nil)),

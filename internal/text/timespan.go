@@ -20,6 +20,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
+
 	wrong := fmt.Errorf("%q is not a duration such as 90m, 24h, 30d or 2w", text)
 	m := inDays.FindStringSubmatch(text)
 	if m == nil {
@@ -28,6 +29,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	if m[1] == "" && m[2] == "" { // neither weeks nor days
 		return 0, wrong
 	}
+
 	weeks, _ := strconv.Atoi(m[1]) // at most five digits; none count as 0
 	days, _ := strconv.Atoi(m[2])
 	var rest time.Duration
@@ -37,6 +39,7 @@ func ParseDuration(text string) (time.Duration, error) {
 			return 0, wrong
 		}
 	}
+
 	if days += 7 * weeks; days > maxDays || rest > 24*time.Hour {
 		return 0, wrong
 	}

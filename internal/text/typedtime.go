@@ -41,11 +41,13 @@ func ParseTime(typed string, now time.Time) (TypedTime, error) {
 	if age, err := ParseDuration(strings.TrimSuffix(typed, " ago")); err == nil && age >= 0 {
 		return TypedTime{At: now.Add(-age).UTC()}, nil
 	}
+
 	m := dayAndClock.FindStringSubmatch(upper)
 	if m == nil {
 		day, err := parseDay(upper, now.UTC())
 		return TypedTime{At: day}, err
 	}
+
 	dayText, minute, second, fraction, zoneText := cmp.Or(m[1], "TODAY"), m[2], m[3], m[4], m[5]
 	clock, err := time.Parse(time.TimeOnly, minute+cmp.Or(second, ":00"))
 	if err != nil {
@@ -59,6 +61,7 @@ func ParseTime(typed string, now time.Time) (TypedTime, error) {
 	if err != nil {
 		return TypedTime{}, err
 	}
+
 	midnight := time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC)
 	t := TypedTime{At: day.Add(clock.Sub(midnight) - offset), Unit: time.Minute, HasZone: zoneText != ""}
 	if second != "" {

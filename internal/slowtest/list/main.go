@@ -51,6 +51,7 @@ func arguments(module fs.FS) ([]string, error) {
 		}
 		return nil
 	})
+
 	reached, tests, packages := map[name]bool{}, map[string]bool{}, map[string]bool{}
 	for next := []name{level}; len(next) > 0; next = next[1:] {
 		n := next[0]
@@ -62,6 +63,7 @@ func arguments(module fs.FS) ([]string, error) {
 			tests[n.name], packages["./"+n.dir] = true, true
 		}
 	}
+
 	run := "-run=^(" + strings.Join(slices.Sorted(maps.Keys(tests)), "|") + ")$"
 	return append(slices.Sorted(maps.Keys(packages)), run), err
 }
@@ -76,6 +78,7 @@ func (u users) read(module fs.FS, file string) error {
 	if err != nil {
 		return err
 	}
+
 	dir := path.Dir(file)
 	for _, declaration := range parsed.Decls {
 		var declared []name
@@ -85,6 +88,7 @@ func (u users) read(module fs.FS, file string) error {
 				declared = append(declared, name{name: parsed.Name.Name + "." + id.Name})
 			}
 		}
+
 		if method, ok := declaration.(*ast.FuncDecl); ok {
 			method.Recv = nil // a type's helpers would otherwise reach all that shares their names
 		}
@@ -92,6 +96,7 @@ func (u users) read(module fs.FS, file string) error {
 		if strings.HasPrefix(string(text), "//go:build browser") { // the quick run doesn't even build it
 			mentions(level)
 		}
+
 		for node := range ast.Preorder(declaration) {
 			switch node := node.(type) {
 			case *ast.Ident:
