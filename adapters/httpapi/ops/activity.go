@@ -153,6 +153,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return nil, p
 	}
 	q.Limit = in.Limit
+
 	prefix := a.LedgerText() + ":activity-"
 	lag := a.Status.Lag()
 	out := &activityOutput{Body: Activity{CaughtUp: lag.CaughtUp, RecordsChanges: a.RecordsChanges}}
@@ -160,6 +161,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions, a.activeStandingOrders,
 	}
 	parts := make([]activityPart, len(lists))
+
 	text, ours := strings.CutPrefix(cmp.Or(in.Cursor, prefix+beginning), prefix)
 	from := strings.Split(text, "_")
 	if len(from) == len(lists)-1 { // from a version without the last list
@@ -168,12 +170,14 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	if !ours || len(from) != len(lists) {
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
+
 	filtersByAttempt := len(q.States) > 0 || q.OpID != "" || q.EverFailed
 	filtersByWrit := q.Class != "" || q.Identity != "" || q.ID != ""
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
 	noDecisions := onlyOps || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0
 	noChanges := onlyOps || q.Signer != ""
 	excluded := []bool{in.Kind == "change", noChanges, noChanges, noDecisions, noDecisions} // in the order of lists
+
 	for i, list := range lists {
 		if from[i] == "" || excluded[i] {
 			continue
@@ -188,6 +192,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 			return nil, a.Fault(ctx, "list operations and changes", err)
 		}
 	}
+
 	var next string
 	if out.Body.Items, next = merge(parts, in.Limit); next != "" {
 		out.Body.Next = prefix + next
@@ -200,7 +205,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 // merge returns the newest items of the lists' parts, and the cursor of the next page.
 //
 // A part can end early because a filter examined many rows. Older items of the other parts then have to wait: the rest
-// could have newer ones.
+// of the short part could have newer items.
 func merge(parts []activityPart, limit int) (items []ActivityItem, next string) {
 	items = make([]ActivityItem, 0, limit)
 	for len(items) < limit {
@@ -216,9 +221,11 @@ func merge(parts []activityPart, limit int) (items []ActivityItem, next string) 
 		if len(first.items) == 0 {
 			break
 		}
+
 		items = append(items, first.items[0].ActivityItem)
 		first.items = first.items[1:]
 	}
+
 	cursors := make([]string, len(parts))
 	for i, p := range parts {
 		cursors[i] = p.next

@@ -23,10 +23,12 @@ func (a *api) activeStandingOrders(ctx context.Context, q status.Query, cursor s
 	if err != nil {
 		return p, errActivityCursor
 	}
+
 	head, err := a.Ledger.Head(ctx, standing.Register)
 	if errors.Is(err, eventstore.ErrStreamNotFound) || q.VMID != 0 || q.Name != "" || q.Node != "" {
 		return p, nil
 	}
+
 	all := uint64(head.Revision) + 1
 	for left = min(cmp.Or(left, all), all); left > 0 && err == nil; left-- {
 		var d *Decision

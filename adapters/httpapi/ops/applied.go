@@ -74,6 +74,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	if invalid != nil {
 		return nil, invalid
 	}
+
 	prefix := a.LedgerText() + ":applied-"
 	var after eventstore.Position
 	if in.Cursor != "" {
@@ -82,6 +83,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor,
 				"the cursor belongs to another ledger or store: start again with the first page")
 		}
+
 		p, err := strconv.ParseUint(text, 10, 64)
 		if !ours || err != nil || p == 0 {
 			return nil, route.InvalidField(
@@ -90,6 +92,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		}
 		after = eventstore.Position(p)
 	}
+
 	page, err := a.appliedPage(ctx, in, after)
 	if err != nil {
 		return nil, a.Fault(ctx, "list applied nonces", err)
@@ -97,12 +100,14 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	out := &appliedListOutput{Body: AppliedList{
 		AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Nonces: make([]SpentNonce, 0, len(page.Entries)),
 	}}
+
 	var nonces []op.Nonce
 	for _, e := range page.Entries {
 		nonces = append(nonces, e.Nonce)
 	}
 	statuses := a.statusesOf(ctx, nonces...)
 	out.Body.Incomplete = a.gapsOf(page.Lag, new(Filter), slices.Contains(statuses, nil))
+
 	for i, s := range statuses {
 		e, known := page.Entries[i], cmp.Or(s, &request.Status{Name: in.Guest}) // a nonce that may match is listed, without a status
 		states := map[string]bool{"": true, stateName(e.State): true, "corrupt": e.Corrupt != ""}
@@ -115,6 +120,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 			Since: e.At.UTC(), Corrupt: e.Corrupt, Status: s,
 		})
 	}
+
 	if page.Next != 0 {
 		out.Body.Next = prefix + strconv.FormatUint(uint64(page.Next), 10)
 	}

@@ -36,13 +36,16 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 	if err != nil {
 		return nil, err
 	}
+
 	look, cancel := context.WithTimeout(ctx, fencedGuestsTimeout)
 	defer cancel()
+
 	guests := []FencedGuest{}
 	for _, it := range slices.Concat(queued, left) {
 		if it.State != op.StateFailedClean || it.Corrupt != "" || it.Nonce == "" {
 			continue
 		}
+
 		o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), it.Nonce)
 		switch {
 		case route.CorruptionObstacle(err).Exists():
@@ -50,13 +53,15 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		case err != nil:
 			return nil, err
 		}
+
 		leave := o.State == op.StateFailedClean && o.Released != nil && !o.Released.Lifted
-		// The protection of a guest in the recycle bin is its own, and people who remove it keep the guest.
+		// A guest in the recycle bin is protected even without a fence. Removing that protection keeps the guest.
 		inBin := o.Launching != nil && o.Launching.Observed.Protection && o.Started.Class == op.GuestDestroy
 		needsPeople := leave && !inBin && !a.writExpired(&o) && !a.isGone(look, &o)
 		if !o.FenceStands() && !needsPeople {
 			continue
 		}
+
 		g := FencedGuest{
 			Nonce: string(o.Nonce), OpID: o.OpID, Class: string(o.Started.Class), Target: TargetOf(o.Started.Target),
 			Name: o.Started.Facts.Name, Attempt: o.Attempt, Since: o.Since.UTC(), LeftToPeople: leave, Detail: waiting[o.Nonce],
@@ -73,6 +78,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		}
 		guests = append(guests, g)
 	}
+
 	slices.SortStableFunc(guests, func(a, b FencedGuest) int { return a.Since.Compare(b.Since) })
 	return guests, nil
 }

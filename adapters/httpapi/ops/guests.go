@@ -64,6 +64,7 @@ func (a *api) registerGuests() {
 	if a.Guests == nil {
 		return
 	}
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-guests", Path: "/v1/guests", Summary: "List the guests of the host",
 		Description: "Use it to choose a guest. The list may be a few seconds old, and Proxmox VE reuses numbers.",
@@ -73,6 +74,7 @@ func (a *api) registerGuests() {
 		func(ctx context.Context, _ *struct{}) (*guestsOutput, error) {
 			ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 			defer cancel()
+
 			guests, err := a.Guests(ctx)
 			if err != nil {
 				a.Log.Warn("can't list the guests", "err", err)
@@ -82,6 +84,7 @@ func (a *api) registerGuests() {
 			}
 			return &guestsOutput{Body: GuestList{Guests: append([]Guest{}, guests...)}}, nil
 		})
+
 	if a.DescribeGuest == nil {
 		return
 	}
@@ -93,6 +96,7 @@ func (a *api) registerGuests() {
 	}, route.ScopeRead, route.ScopeAgent), func(ctx context.Context, in *guestInput) (*guestOutput, error) {
 		ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 		defer cancel()
+
 		g, err := a.DescribeGuest(ctx, in.VMID)
 		switch {
 		case err != nil:

@@ -134,6 +134,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	if p != nil {
 		return nil, p
 	}
+
 	o := op.New(string(a.Ledger.LedgerID()), n)
 	body := Op{Events: []Event{}}
 	for rec, err := range a.Ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
@@ -148,6 +149,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 		if err != nil {
 			return nil, a.Fault(ctx, "read an op", err)
 		}
+
 		// Events after the first illegal one are shown but ignored.
 		if body.Corrupt == "" {
 			if err := o.Apply(journal.RecordOf(rec)); err != nil {
@@ -156,15 +158,17 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 				body.noteAttempt(&o, rec.Type)
 			}
 		}
+
 		if len(body.Events) == maxEvents {
 			body.Events = body.Events[:copy(body.Events, body.Events[1:])]
 			body.Omitted++
 		}
 		body.Events = append(body.Events, eventOf(rec))
 	}
+
 	body.describe(&o)
 	body.Status, _ = a.statusOf(ctx, n)              // people need the events most when a stream is damaged
-	if s := body.Status; s != nil && s.Class != "" { // it knows what people ordered, even if the op never began
+	if s := body.Status; s != nil && s.Class != "" { // the status has what people ordered, even if the op never began
 		body.Class, body.Target, body.Name = string(s.Class), new(TargetOf(s.Target)), s.Name
 	}
 	return &opOutput{Body: body}, nil
@@ -183,9 +187,11 @@ func (b *Op) describe(o *op.Op) {
 	b.UPID = ans.UPID
 	b.Detail = ans.Detail
 	b.LeftBehind = ans.LeftBehind
+
 	if b.Corrupt != "" {
 		b.Detail = "the stream is corrupt, so the op won't run: compare the ledger with a backup or another replica"
 	}
+
 	if o.Started != nil {
 		b.Class, b.Title = string(o.Started.Class), o.Started.Intent.Params.CallTitle()
 		b.Target = new(TargetOf(o.Started.Target))

@@ -138,6 +138,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 	if p != nil {
 		return nil, p
 	}
+
 	if in.AtLeast != "" {
 		cursor, p := a.ReadCursor(ctx, "query.at_least", in.AtLeast)
 		if p != nil {
@@ -147,6 +148,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 		applied, _ := a.Status.Lag().Applied.Position()
 		q.Current = applied < want
 	}
+
 	page, err := a.Status.List(ctx, q)
 	switch {
 	case errors.As(err, new(*status.ForeignCursorError)):
@@ -157,6 +159,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 	case err != nil:
 		return nil, a.Fault(ctx, "list ops", err)
 	}
+
 	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Ops: a.itemsOf(ctx, page.Ops)}}
 	out.Body.Incomplete = a.gapsOf(page.Lag, &in.Filter, slices.ContainsFunc(out.Body.Ops, func(o OpItem) bool { return o.Status == nil }))
 	if page.Next != nil {
@@ -186,6 +189,7 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 		Node: strings.TrimSpace(in.Node), Signer: strings.TrimSpace(in.Signer), OpID: strings.TrimSpace(in.OpID),
 		KeepsOnce: in.KeepsOnce, EverFailed: in.EverFailed,
 	}
+
 	for _, o := range in.Outcome {
 		q.Outcomes = append(q.Outcomes, status.Outcome(o))
 	}
@@ -194,15 +198,18 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 			q.Undecided = append(q.Undecided, ans.Nonce)
 		}
 	}
+
 	if q.Class != "" && !q.Class.Known() {
 		return q, route.InvalidField("query.class", fmt.Errorf("unknown class %q; the classes are %s", in.Class, classNames()))
 	}
 	a.filterByState(ctx, &q, in.State)
+
 	q.Name = strings.TrimSpace(in.Guest)
 	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
 		q.VMID, q.Name = vmid, ""
 	}
 	in.unfollowed = a.followRenames(ctx, &q)
+
 	var p *route.Problem
 	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {
 		q.From, q.Until, p = a.ParsePeriod(in.From, in.Until)

@@ -45,11 +45,13 @@ func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Sta
 		defer cancel()
 		ctx = brief
 	}
+
 	all := make([]*request.Status, len(nonces))
 	var stored map[op.Nonce]request.Ended
 	if orders, ok := a.Orders.(storedOrders); ok {
 		stored = orders.Stored(ctx, nonces)
 	}
+
 	var reading sync.WaitGroup
 	for first := range min(readers, len(nonces)) {
 		reading.Go(func() {

@@ -85,9 +85,11 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 	if in.PoolKind != "" || in.PoolName != "" || in.PoolVolumeGroup != "" {
 		i.Target.Pool = &op.Pool{Kind: op.PoolKind(in.PoolKind), Name: in.PoolName, VolumeGroup: in.PoolVolumeGroup}
 	}
+
 	if !i.Class.Known() {
 		return i, route.InvalidField("query.class", fmt.Errorf("unknown class %q; the classes are %v", in.Class, op.Classes()))
 	}
+
 	checked := i
 	if i.Target.Guest != nil && in.Node == "" {
 		checked.Target.Node = "any" // the host knows the guest's node
@@ -225,6 +227,7 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 	if wrong != nil {
 		return nil, wrong
 	}
+
 	select {
 	case a.plans <- struct{}{}:
 		defer func() { <-a.plans }()
@@ -234,10 +237,12 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 	if a.Stopping.Err() != nil {
 		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted")
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
 	defer context.AfterFunc(a.Stopping, cancel)()        //nolint:contextcheck // the plan also ends when the service stops
 	ctx = host.WithLook(ctx, &host.Look{Began: a.Now()}) // so that plan and expect describe the same target
+
 	p, err := a.Plan(ctx, intent)
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):
@@ -246,6 +251,7 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 		a.Log.Warn("can't make a plan", "class", in.Class, "err", err)
 		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't read the target: "+route.Clip(err.Error()))
 	}
+
 	body := PlanOf(p)
 	if a.ReadTarget != nil && body.Digest != "" && route.CallerFrom(ctx).May(route.ScopeRead) {
 		intent.Target = p.Target

@@ -118,6 +118,7 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
 	if err != nil {
 		return Recovery{}, a.Fault(ctx, "list the recovery queue", err)
 	}
+
 	out := Recovery{
 		AsOf: a.AsOf(lag), CaughtUp: lag.CaughtUp, Surveyed: route.Ended(a.RecoveryEngine.Ready()), Ops: []RecoveryItem{},
 		Incomplete: gapsOfView(lag),
@@ -128,12 +129,14 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
 			out.Remedy = "Launching resumes automatically once the cause is gone. If that takes long, run writ doctor."
 		}
 	}
+
 	// The view may not yet have ops that the engine has only just given up on.
 	for _, ans := range left {
 		if !slices.ContainsFunc(items, func(it recoveryqueue.Item) bool { return it.Nonce == ans.Nonce }) {
 			items = append(items, recoveryqueue.Item{Nonce: ans.Nonce})
 		}
 	}
+
 	for _, it := range items {
 		item, show, err := a.recoveryItem(ctx, it, left[it.Nonce])
 		if what, ok := waiting[it.Nonce]; ok && item.Corrupt == "" {
@@ -147,6 +150,7 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
 		}
 	}
 	slices.SortStableFunc(out.Ops, func(a, b RecoveryItem) int { return a.Since.Compare(b.Since) })
+
 	if out.Fenced, err = a.fences(ctx, items, waiting); err != nil {
 		return Recovery{}, a.Fault(ctx, "list the guests that are protected", err)
 	}
@@ -170,6 +174,7 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	if it.Corrupt != "" || it.Nonce == "" {
 		return corruptItem(it, it.Corrupt), true, nil
 	}
+
 	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), it.Nonce)
 	switch why := route.CorruptionObstacle(err); {
 	case why.Exists():
@@ -179,6 +184,7 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	case !o.State.InFlight():
 		return RecoveryItem{}, false, nil
 	}
+
 	newest := o.Tail.Next - 1
 	item = RecoveryItem{
 		Nonce: string(o.Nonce), OpID: o.OpID, Class: string(o.Started.Class), Target: TargetOf(o.Started.Target),
@@ -189,6 +195,7 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	if o.Running != nil {
 		item.UPID = o.Running.UPID
 	}
+
 	if left.OpID == o.OpID && left.State == o.State && left.Outcome == job.Indeterminate {
 		item.Indeterminate, item.Detail = true, left.Detail
 		item.WaitsFor = "evidence from the host, which recovery keeps checking for; or a signed resolution"
@@ -227,6 +234,7 @@ func whatToCheck(o *op.Op) []string {
 	if o.State == op.StateStarted {
 		return []string{"nothing: nothing was sent to the host, and the op will end by itself"}
 	}
+
 	l := o.Launching
 	var steps []string
 	if o.State == op.StateTaskRunning && o.Running.UPID != "" {
@@ -238,12 +246,14 @@ func whatToCheck(o *op.Op) []string {
 		steps = append(steps, fmt.Sprintf("on node %s, the list of tasks from %s on: did %s start one, for %s %s?",
 			l.Node, l.At.UTC().Format(time.RFC3339), l.Credential, l.Request.Method, l.Request.Path))
 	}
+
 	steps = append(steps, fmt.Sprintf(
 		"%s: is it still there, untouched, and the one that the call was for (%s)?", l.Target, identity(l.Observed),
 	))
 	if len(l.Observed.Volumes) > 0 {
 		steps = append(steps, "its volumes: does each still exist? "+strings.Join(l.Observed.Volumes, ", "))
 	}
+
 	if o.State == op.StateLaunching {
 		steps = append(steps, fmt.Sprintf(
 			"whether the request may still be pending on node %s: until you can rule that out, the effect is unknown",
@@ -272,6 +282,7 @@ func identity(seen op.Observed) string {
 	case seen.Volume != nil:
 		return fmt.Sprintf("%d bytes", seen.Volume.Size)
 	}
+
 	var parts []string
 	for _, p := range []struct{ name, value string }{
 		{"name", seen.Name},

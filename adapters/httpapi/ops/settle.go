@@ -51,6 +51,7 @@ func (a *recoveryAPI) registerSettle() {
 	settles := func(o huma.Operation, scope route.Scope, errors map[int]string) huma.Operation {
 		return a.Post(o, Settled{}, map[int]string{200: "It was recorded."}, errors, scope)
 	}
+
 	huma.Register(a.API, settles(huma.Operation{
 		OperationID: "resolve", Path: "/v1/recovery/{nonce}/resolve", Summary: "Settle an operation with an unknown outcome",
 		Description: "Takes a resolution: a statement of one attempt's outcome, " +
@@ -64,6 +65,7 @@ func (a *recoveryAPI) registerSettle() {
 		503: "The ledger or the host is unreachable, or the service is stopping. " +
 			"The resolution may have been recorded: submit it again to find out.",
 	}), a.resolve)
+
 	huma.Register(a.API, settles(huma.Operation{
 		OperationID: "void", Path: "/v1/ops/{nonce}/void", Summary: "Void a writ before it runs",
 		Description: "Its nonce can then never run. This also works if the writ was never submitted. It is safe to retry.",
@@ -82,6 +84,7 @@ func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOu
 	if err != nil {
 		return nil, route.InvalidField("body.envelope", err)
 	}
+
 	// The gate rejects malformed resolutions, and records that. A resolution for another op is the caller's mistake.
 	if u, err := signedop.ParseResolution(raw); err == nil && u.Nonce() != n {
 		p := route.NewProblem(http.StatusConflict, route.Conflict, "nonce: the resolution is about op "+u.Nonce().Short()+", not about "+
@@ -89,6 +92,7 @@ func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOu
 		p.NonceShort = n.Short()
 		return nil, p
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	ans := a.RecoveryEngine.Resolve(ctx, raw, route.CallerFrom(ctx).Name)

@@ -104,6 +104,7 @@ func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOu
 		}
 		told.partial = told.partial || partial
 	}
+
 	var excerpt strings.Builder
 	recent := audit.NewestStories(told.all, recentGuests)
 	if err == nil {
@@ -112,6 +113,7 @@ func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOu
 	if err != nil {
 		return nil, a.Fault(ctx, "read the stories of guests", err)
 	}
+
 	lost := audit.NewGuestRecord(in.Guest)
 	if len(recent) == 0 {
 		page, _ := outside.List(ctx, a.Ledger, 0) // only a hint
@@ -119,6 +121,7 @@ func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOu
 			lost.Add(audit.GuestFact{At: d.At, VMID: d.Target.Owner(), Name: d.Name, Outside: d.Destroyed})
 		}
 	}
+
 	return &evidenceOutput{Body: GuestEvidence{
 		Stories: told.newest(recentGuests, status.MaxLimit), Excerpt: excerpt.String(),
 		Candidates: audit.CandidatesIn(recent), Nameless: lost.NamelessDestroys(),
@@ -177,11 +180,13 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) error {
 	if q.Name == "" || a.FindGuests == nil {
 		return nil
 	}
+
 	told, err := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true})
 	if err != nil {
 		return err
 	}
 	all := slices.Concat(told.all, a.storiesOnHost(ctx, q.Name))
+
 	q.Orders = make(map[string]bool)
 	for _, s := range all {
 		q.Lives = append(q.Lives, change.Life{VMID: s.VMID, From: s.After, Until: s.GoneAt})
@@ -189,9 +194,10 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) error {
 			q.Orders[id] = true
 		}
 	}
+
 	isElsewhere := func(s *audit.GuestStory) bool { return s.VMID != all[0].VMID }
 	if q.VMID == 0 && told.omitted == 0 && len(all) > 0 && !slices.ContainsFunc(all, isElsewhere) {
-		q.VMID = all[0].VMID // which has an index
+		q.VMID = all[0].VMID // the VMID is indexed
 	}
 	if told.omitted == 0 && len(all) > 0 {
 		q.NameFrom, q.NameUntil = periodOf(all)

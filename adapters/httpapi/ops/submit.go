@@ -110,6 +110,7 @@ func (a *api) registerSubmit() {
 		503: "The ledger or the host is unreachable, or the service is stopping. " +
 			"The claim may have been recorded: submit the same writ again.",
 	}, route.ScopeSubmit)
+
 	o.Middlewares = huma.Middlewares{a.Requires(route.ScopeSubmit), a.bufferWrit}
 	huma.Register(a.API, o, a.submit)
 	a.describeWrit()
@@ -124,12 +125,14 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 	if err != nil {
 		return nil, route.InvalidField("body.envelope", err)
 	}
+
 	if a.Stopping.Err() != nil {
 		return nil, route.NewProblem(
 			http.StatusServiceUnavailable, route.Stopping,
 			"the service is stopping; nothing was done, send the same writ again",
 		)
 	}
+
 	admit, cancel := context.WithTimeout(ctx, ClaimTimeout)
 	defer cancel()
 	if a.ContinueTrace != nil && in.Traceparent != "" && route.CallerFrom(ctx).By != route.ByNoCredential {
@@ -141,6 +144,7 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 	if ans.Outcome == job.InFlight && wait > 0 {
 		ans = a.await(ctx, ans.Nonce, wait)
 	}
+
 	status, body, p := Result(ans)
 	if len(envelope) == 0 && ans.OpID != "" {
 		// The caller doesn't know this nonce, and it isn't secret.
@@ -152,6 +156,7 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 	if p != nil {
 		return nil, p
 	}
+
 	if a.Warnings != nil && len(envelope) > 0 {
 		body.Warnings = a.Warnings(ctx, envelope)
 	}
@@ -217,6 +222,7 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
+
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	next(ctx)
