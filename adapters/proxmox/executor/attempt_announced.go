@@ -17,6 +17,7 @@ func (x *executor) checkAnnounced(a host.Attempt, l *op.Launching) (Attempt, err
 	if err != nil {
 		return Attempt{}, err
 	}
+
 	want, err := x.host.credentialFor(a)
 	switch {
 	case err != nil:
@@ -33,6 +34,7 @@ func (x *executor) checkAnnounced(a host.Attempt, l *op.Launching) (Attempt, err
 	case l.Node != t.Node:
 		return Attempt{}, fmt.Errorf("node %q was announced for a target that was observed on %s", api.Clip(l.Node), t.Node)
 	}
+
 	if err := x.driver.On(t.Target).Mutation(t).Check(); err != nil {
 		return Attempt{}, fmt.Errorf("it is not a %s of %s: %w", l.Class, l.Target, err)
 	}
@@ -60,6 +62,7 @@ func AnnouncedAttempt(l *op.Launching) (*Driver, Attempt, error) {
 	if (l.Target.Guest != nil) != l.Class.ActsOnGuest() {
 		return nil, Attempt{}, fmt.Errorf("read %s: class %s is not about such a target", l.Target, l.Class)
 	}
+
 	d = d.On(l.Target)
 	t := Attempt{
 		Announced: l, Class: l.Class, Request: l.Request, Target: l.Target, Node: l.Observed.Node, Seen: l.Observed,
@@ -72,6 +75,7 @@ func AnnouncedAttempt(l *op.Launching) (*Driver, Attempt, error) {
 		}
 		t.Guest = g
 	}
+
 	if err := matches(l.Observed, l.Target); err != nil {
 		return nil, Attempt{}, err
 	}

@@ -59,6 +59,7 @@ func (t Attempt) placeholders() map[string]string {
 	if t.Target.Disk != "" {
 		all["disk"] = t.Target.Disk
 	}
+
 	if t.requestDescription().Must["digest"] != "" {
 		all["digest"] = t.Seen.Digest
 	}
@@ -71,8 +72,8 @@ func (t Attempt) placeholders() map[string]string {
 	return all
 }
 
-// valueForm returns the pattern of a parameter's value: the text itself, the value of its name, or any value that an
-// order may have there. It is nil if there is none.
+// valueForm returns the pattern of a parameter's value: the text itself, the known value of its placeholder, or any value that
+// an order may have there. It returns nil if no pattern applies.
 func valueForm(value string, known map[string]string) *regexp.Regexp {
 	name, named := class.Placeholder(value)
 	if !named {
@@ -81,6 +82,7 @@ func valueForm(value string, known map[string]string) *regexp.Regexp {
 	if text, ok := known[name]; ok {
 		return api.Exactly(text)
 	}
+
 	var p op.Params
 	for _, f := range p.Fields() {
 		if f.Name != name {
@@ -96,6 +98,7 @@ func valueForm(value string, known map[string]string) *regexp.Regexp {
 			return numberForm
 		}
 	}
+
 	return map[string]*regexp.Regexp{
 		"storage": inventory.StorageForm, "snapshot": snapshotForm, "set_aside": notesForm, "guest_name": guestNameForm,
 	}[name]

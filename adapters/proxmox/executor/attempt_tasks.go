@@ -129,11 +129,13 @@ func (h *Connection) searchLog(ctx context.Context, t inventory.TaskFilter, s *h
 func (h *Connection) searchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
+
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
 		s.Reasons = append(s.Reasons, "the other nodes could not be listed: "+err.Error())
 		return
 	}
+
 	query := url.Values{"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {t.Type}}
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if node == t.Node || !state.Online[node] {

@@ -68,10 +68,12 @@ func probeOffline(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || !isDecided {
 		return f, err
 	}
+
 	w, err := readPowerState(ctx, p)
 	if err != nil {
 		return host.Finding{}, err
 	}
+
 	untouched := w.stayed || w.gone != "" || w.unknown != ""
 	told := slices.ContainsFunc(p.Log, func(line string) bool { return strings.Contains(line, "stopping virtual guest") })
 	switch {
@@ -107,6 +109,7 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
+
 	own := namedInLog(p, made)
 	listed := "backups of the guest that were made since: " + strings.Join(made, ", ")
 	locked := s.Gone == "" && s.Now.Lock == "backup"
@@ -156,7 +159,7 @@ func unlockAfterBackup(p *Probe, node string) string {
 	return text
 }
 
-// backupsSince returns the guest's backups that began after the announcement. Blind is why there may be more.
+// backupsSince returns the guest's backups that began after the announcement. If there may be more, blind says why.
 func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, err error) {
 	storage := p.Attempt.query().Get("storage")
 	rows, err := p.Host.BackupsLike(ctx, p.Attempt.Node, storage, p.Guest.VMID)
@@ -168,6 +171,7 @@ func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, e
 	case err != nil:
 		return nil, "", err
 	}
+
 	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return nil, "", err
@@ -175,6 +179,7 @@ func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, e
 	if tr.Unsure != "" {
 		blind = fmt.Sprintf("(writ can't tell what the clock of node %s showed at the launch: %s)", p.Attempt.Node, tr.Unsure)
 	}
+
 	for _, row := range rows {
 		isOfGuest := row.Content == "backup" && row.VMID != nil && int(*row.VMID) == p.Guest.VMID
 		mayBeNew := row.CTime == nil || int64(*row.CTime) >= tr.From
@@ -182,11 +187,13 @@ func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, e
 			made = append(made, row.VolID)
 		}
 	}
+
 	sees, err := p.Host.SeesBackups(ctx, storage, p.Guest.VMID)
 	if err == nil && !sees {
 		blind = fmt.Sprintf("(%s would need Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d to see it)",
 			p.Host.Lister(), storage, p.Guest.VMID)
 	}
+
 	slices.Sort(made)
 	return made, blind, err
 }

@@ -100,6 +100,7 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request,
 	case config.Seen.Digest != t.Seen.Digest:
 		return op.Request{}, fmt.Errorf("the configuration of %s %d has just changed", t.Guest.Type, t.Guest.VMID)
 	}
+
 	// A machine that was running at the last look may have shut itself down since, which leaves the digest alone.
 	switch pending, err := h.PendingChanges(ctx, t.Node, t.Guest); {
 	case err != nil:
@@ -107,6 +108,7 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request,
 	case len(pending) > 0:
 		return op.Request{}, errors.New(op.PendingAdvice(t.Node, t.Guest.VMID, pending))
 	}
+
 	query, now := t.query(), config.Option("description")
 	notes := inventory.ReadNotes(now)
 	switch {
@@ -116,6 +118,7 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request,
 	case notes.Rest != now && !notes.Stuck(), len(query) == 1: // the host refuses a write without options
 		query.Set("description", strings.TrimRight(notes.Rest, "\n")) // an empty text removes the notes
 	}
+
 	r := t.Request
 	r.Query = query.Encode()
 	return r, nil
@@ -151,6 +154,7 @@ func hasWrittenValues(t Attempt, config inventory.GuestConfig) bool {
 	case line.Kept != "": // an older version has announced it
 		return notes.Kept == line.Kept
 	}
+
 	before.WritID = "" // it may have been in the line that this removes
 	identityDiffers := len(op.CompareGuests(before.Identity(), now.Identity()).Evidence().Unequal) > 0
 	hasBinLine := notes.InBin != "" && !notes.Stuck()

@@ -39,6 +39,7 @@ func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if err != nil || !seen.Found {
 		return seen, err
 	}
+
 	if err := inventory.RequireActiveStorages(ctx, h, &seen); err != nil {
 		return op.Observed{}, fmt.Errorf("read the storages of %s: %w", a.Intent.Target, err)
 	}
@@ -50,6 +51,7 @@ func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 			return op.Observed{}, fmt.Errorf("look for guests with a MAC address of %s: %w", a.Intent.Target, err)
 		}
 	}
+
 	if purge := a.Intent.Params.Purge; purge != nil && *purge {
 		return seen, nil
 	}

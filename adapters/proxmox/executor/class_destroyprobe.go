@@ -30,6 +30,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 		}
 		return guestGone(ctx, p, nil, fmt.Sprintf("no node of the quorate cluster has a guest with VMID %d", p.Guest.VMID))
 	}
+
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	if err != nil {
 		// The token's right on a guest is removed with it.
@@ -40,6 +41,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 		}
 		return host.Finding{}, err
 	}
+
 	if !at.Found {
 		if at.Other != "" {
 			f, err := guestGone(ctx, p, nil, fmt.Sprintf("VMID %d is now a guest of type %s", p.Guest.VMID, at.Other))
@@ -52,6 +54,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 		f.Transient = true
 		return f, nil
 	}
+
 	if err := p.compareBeforeUID(ctx, &at.Config.Seen); err != nil {
 		return host.Finding{}, err
 	}
@@ -87,6 +90,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 			"a destroy of %s %d on node %s ended between the removal of its volumes and that of its configuration; "+
 				"only root on the node can remove what is left", p.Guest.Type, p.Guest.VMID, now.Node)), nil
 	}
+
 	evidence := op.CompareGuests(p.Before.Identity(), now.Identity()).Evidence()
 	switch evidence.Verdict(p.taskSucceeded()) {
 	case op.OtherGuest:
@@ -102,6 +106,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 		return f, nil
 	case op.SameGuest:
 	}
+
 	still := fmt.Sprintf("the guest is on node %s: %s", now.Node, evidence.String())
 	if p.taskSucceeded() {
 		return newFinding(op.EffectUnknown, nil, still, fmt.Sprintf("yet the task ended with %q", api.Clip(p.ExitStatus))), nil
@@ -109,7 +114,8 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	return guestRemains(ctx, p, now, quorate, still)
 }
 
-// guestRemains decides about the announced guest after a destroy that isn't known to have succeeded. Still says where it is.
+// guestRemains decides about the announced guest after a destroy that isn't known to have succeeded.
+// The argument still says where the guest is.
 func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, still string) (host.Finding, error) {
 	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, p.Before.Volumes)
 	var referred, moved []string
@@ -120,12 +126,13 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 			moved = append(moved, volid)
 		}
 	}
+
 	lost, left := lostVolumes(ctx, p, now.Node, referred)
 	// A destroy doesn't change the configuration while it removes volumes. So it didn't remove those that the configuration no
 	// longer names.
 	if len(lost) > 0 {
 		reasons := []string{still, "its configuration refers to volumes that are gone: " + strings.Join(lost, ", ")}
-		if lacks, _ := whyGuestMayLackSnapshots(ctx, p, now.Node, vols.Present); lacks.Exists() { // partial in any case
+		if lacks, _ := whyGuestMayLackSnapshots(ctx, p, now.Node, vols.Present); lacks.Exists() { // the effect is partial anyway
 			reasons = append(reasons, lacks.String())
 		}
 		return newFinding(op.EffectPartial, nil, reasons...), nil
@@ -133,6 +140,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if vols.Failed != nil {
 		return host.Finding{}, vols.Failed
 	}
+
 	lacks, err := whyGuestMayLackSnapshots(ctx, p, now.Node, p.Before.Volumes)
 	if err != nil {
 		return host.Finding{}, err
@@ -141,6 +149,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if err != nil {
 		return host.Finding{}, err
 	}
+
 	reasons := append([]string{still}, possibleChanges(p, now, quorate, opened)...)
 	if left != "" {
 		reasons = append(reasons, left)
@@ -150,6 +159,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 			now.Node, strings.Join(moved, ", ")))
 	}
 	reasons = append(reasons, vols.Reasons...)
+
 	stopped, err := forcedStop(ctx, p, now)
 	if err != nil {
 		return host.Finding{}, err
@@ -158,9 +168,11 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		// A destroy with force stops the guest first, which leaves no trace in configuration or volumes.
 		reasons = append(reasons, stopped)
 	}
+
 	if len(reasons) > 1 {
 		return changedGuest(p, quorate, reasons, lacks), nil
 	}
+
 	orphan, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
@@ -170,6 +182,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		f.MayStillAct = true
 		return f, nil
 	}
+
 	config := "its configuration is unchanged, to the byte (digest " + now.Digest + "), and not locked"
 	if opened {
 		config = "its configuration names the same volumes, and is not locked; " + openedText
@@ -179,6 +192,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		reasons = append(reasons, proof)
 	}
 	reasons = withGainedUID(now, reasons...)
+
 	if lacks.Exists() {
 		return newFinding(op.EffectPartial, nil, append([]string{lacks.String()}, reasons...)...), nil
 	}
@@ -222,12 +236,14 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 		return "the guest was not running when the request was announced, but someone may have started it since. " +
 			"In that case, the task may have stopped it", nil
 	}
+
 	if err := p.Host.ReadStatus(ctx, p.Guest, &now, false); err != nil {
 		return "", err
 	}
 	if now.Status != "running" {
 		return "it was running and is stopped now, as the request asked for first", nil
 	}
+
 	_, stayed, err := sameRun(ctx, p, now)
 	if err != nil {
 		return "", err
@@ -259,8 +275,8 @@ var (
 	unknownForm   = regexp.MustCompile(`failed to get path and owner of volume '([^']+)'`)
 )
 
-// guestGone returns the finding for a guest that no longer exists, with the volumes that it left behind. Taken are volumes of
-// the VMID's next guest.
+// guestGone returns the finding for a guest that no longer exists, with the volumes that it left behind. The argument taken
+// lists the volumes of the next guest with that VMID.
 func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (host.Finding, error) {
 	if !p.taskSucceeded() {
 		switch migration, err := p.findMigration(ctx); {
@@ -271,6 +287,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 				"task %s has migrated the guest since: check its log, as the guest may now be in another cluster", migration)), nil
 		}
 	}
+
 	look := slices.DeleteFunc(freedVolumes(p), func(volid string) bool { return slices.Contains(taken, volid) })
 	vols := p.Host.FindLeftovers(ctx, p.Before.Node, p.Guest.VMID, look)
 	residue := vols.Present
@@ -281,6 +298,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 			residue = nil
 		}
 	}
+
 	for _, volid := range vols.Unclear {
 		why := whyNotRemoved(p, volid)
 		if !why.Exists() && !logHasAllWarnings(p) && slices.Contains(vols.Unusable, volid) {
@@ -291,12 +309,14 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 			reasons = append(reasons, volid+": "+why.String())
 		}
 	}
+
 	left, why := notRemoved(ctx, p, look, false)
 	residue = append(residue, left...)
 	reasons = append(reasons, why...)
 	if len(residue) > 0 {
 		reasons = append(reasons, "volumes left behind: "+strings.Join(residue, ", "))
 	}
+
 	slices.Sort(residue)
 	return newFinding(op.EffectDone, residue, reasons...), nil
 }

@@ -57,6 +57,7 @@ func observeDisk(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 	}
 	seen := op.Observed{Node: t.Node, NodeOnline: state.Online[t.Node], Quorate: state.Quorate}
+
 	disk, err := h.ReadDisk(ctx, t.Node, t.Disk)
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
@@ -65,6 +66,7 @@ func observeDisk(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.
 		return seen, nil
 	}
 	seen.Found = true
+
 	guests, err := inventory.GuestsReferring(ctx, h, func(device string) bool { return passedTo(disk, device) })
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("read who uses %s: %w", t, err)
@@ -73,6 +75,7 @@ func observeDisk(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.
 		// The configuration doesn't say which node's disk of that name it means.
 		disk.Seen.Used = strings.TrimPrefix(disk.Seen.Used+", passed to "+strings.Join(guests, ", "), ", ")
 	}
+
 	seen.Disk = &disk.Seen
 	return seen, nil
 }
@@ -85,11 +88,13 @@ func passedTo(d *inventory.Disk, device string) bool {
 	if !strings.HasPrefix(device, "/dev/") {
 		return false
 	}
+
 	for _, folder := range anonymousLinks {
 		if strings.HasPrefix(device, folder) {
 			return true
 		}
 	}
+
 	for _, known := range []string{d.Seen.Path, d.ByID} {
 		rest, hasPrefix := strings.CutPrefix(device, known)
 		isDiskOrPartition := rest == "" || partitionForm.MatchString(rest)
@@ -97,6 +102,7 @@ func passedTo(d *inventory.Disk, device string) bool {
 			return true
 		}
 	}
+
 	link := strings.ToLower(path.Base(device))
 	for _, mark := range []string{d.Seen.Serial, strings.TrimPrefix(strings.ToLower(d.Seen.WWN), "0x")} {
 		if len(mark) >= 4 && strings.Contains(link, strings.ToLower(mark)) {
@@ -162,6 +168,7 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
+
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	switch {
 	case now == nil:
@@ -175,6 +182,7 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 				"A wipe of %s may have hit either of them: check both",
 				before.Path, describeDisk(*now), describeDisk(before), before.Path))
 	}
+
 	held := fmt.Sprintf("%s (%s) holds %s", before.Path, describeDisk(*now), describeContent(now.Holds))
 	same := slices.Equal(now.Holds, before.Holds)
 	switch {

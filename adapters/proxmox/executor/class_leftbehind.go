@@ -19,12 +19,14 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 	if len(volids) == 0 {
 		return nil, nil
 	}
+
 	if d := p.Before.Disks; d != nil {
 		reasons = append(reasons, "already missing before: "+strings.Join(d.Missing, ", "))
 		if len(d.NotAsked) > 0 {
 			reasons = append(reasons, "these nodes may have them, and were off: "+strings.Join(d.NotAsked, ", "))
 		}
 	}
+
 	listed, off, err := onOtherNodes(ctx, p, volids)
 	for _, v := range listed {
 		left = append(left, v.String())
@@ -35,12 +37,14 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 	if err != nil {
 		reasons = append(reasons, "writ can't tell whether another node has volumes of the guest: "+err.Error())
 	}
+
 	if len(left) > 0 && !replaced {
 		if why := whyVolumesMayBeReused(ctx, p); why.Exists() {
 			reasons = append(reasons, fmt.Sprintf("the storage still lists %s, but %s", strings.Join(left, ", "), why))
 			left, listed = nil, nil
 		}
 	}
+
 	for _, volid := range volids {
 		found := slices.ContainsFunc(listed, func(v inventory.VolumeOnNode) bool { return v.VolID == volid })
 		if !found && !p.Before.IsMissing(volid) && logSaysNotFound(p.Log, volid) {

@@ -28,6 +28,7 @@ func (h *Launcher) overruleOwnShutdowns(ctx context.Context, t Attempt, log *slo
 	if h.Service == nil || query.Get("overrule-shutdown") != "1" {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, overruleTimeout)
 	defer cancel()
 	rows, err := h.ListTasks(ctx, t.Node, url.Values{"source": {"active"}, "vmid": {api.FormatVMID(t.Guest.VMID)}})
@@ -35,6 +36,7 @@ func (h *Launcher) overruleOwnShutdowns(ctx context.Context, t Attempt, log *slo
 		log.Warn("can't look for shutdowns that the stop overrules", "err", err)
 		return
 	}
+
 	scope := api.Scope{User: h.Service.Name(), Node: t.Node, Guest: t.Guest}
 	for _, row := range rows {
 		if scope.Task, err = api.ParseUPID(row.UPID); err != nil || !scope.IsOwnShutdown(scope.Task) {
@@ -59,6 +61,7 @@ func (p *Probe) overrulingStop(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	stopType := strings.Replace(p.Attempt.TaskType, "shutdown", "stop", 1)
 	var stops []api.UPID
 	var began, ended int64
@@ -72,6 +75,7 @@ func (p *Probe) overrulingStop(ctx context.Context) (string, error) {
 			stops = append(stops, u)
 		}
 	})
+
 	i := slices.IndexFunc(stops, func(u api.UPID) bool { return began <= int64(u.Start) && int64(u.Start) <= ended })
 	if err != nil || i < 0 {
 		return "", err

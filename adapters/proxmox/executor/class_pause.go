@@ -24,6 +24,7 @@ func pauseDriver(class op.Class, call string, decide func(*powerResult) host.Fin
 		return slices.Concat(powerRefusals(call)(t), api.WholeTexts(notRunningTexts(t)...))
 	}
 	d.NoEffect = slices.Concat(powerTaskTexts, pauseTaskTexts)
+
 	d.Observe = func(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 		seen, err := observeGuest(ctx, h, a)
 		if err != nil || !seen.Found {
@@ -32,6 +33,7 @@ func pauseDriver(class op.Class, call string, decide func(*powerResult) host.Fin
 		err = h.ReadStatus(ctx, *a.Intent.Target.Guest, &seen, true)
 		return seen, err
 	}
+
 	d.Probe = func(ctx context.Context, p *Probe) (host.Finding, error) {
 		w, err := readPowerState(ctx, p)
 		if err == nil && w.now.Status == "running" {

@@ -38,7 +38,8 @@ func wipeDriver() *Driver {
 		Recheck: samePool,
 		Probe:   probeWipe,
 	}
-	// Only the removal of a volume group begins with this check (pve-storage API2/Disks/LVM.pm#delete). That of a thin pool
+
+	// Only the removal of a volume group begins with this check (pve-storage API2/Disks/LVM.pm#delete). Removing a thin pool
 	// raises the same text when the pool is already gone.
 	group := *d
 	group.NoEffect = slices.Concat(d.NoEffect, api.WholeTexts(`no such volume group '[^'\n]+'`))
@@ -81,9 +82,11 @@ func readPool(ctx context.Context, h *inventory.Cluster, t op.Target) (*op.PoolS
 	if p == nil {
 		return nil, nil //nolint:nilnil // no such pool is an answer
 	}
+
 	if p.Storages, err = h.StoragesOn(ctx, t.Node, *t.Pool); err != nil {
 		return nil, fmt.Errorf("read the storages on %s: %w", t, err)
 	}
+
 	for _, storage := range p.Storages {
 		rows, err := h.ListVolumes(ctx, t.Node, storage)
 		if err != nil {
@@ -97,6 +100,7 @@ func readPool(ctx context.Context, h *inventory.Cluster, t op.Target) (*op.PoolS
 	}
 	slices.Sort(p.Users)
 	p.Users = slices.Compact(p.Users)
+
 	unlisted, err := unlistedVolumes(ctx, h, t.Node, *t.Pool, len(p.Users))
 	if err != nil {
 		return nil, fmt.Errorf("read what lies on %s: %w", t, err)
@@ -189,6 +193,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 		return newFinding(op.EffectNone, nil,
 			said+": the request itself destroyed nothing", gone+": someone else destroyed it"), nil
 	}
+
 	// After a reboot, a node doesn't list pools that it hasn't imported, or whose disks are missing. The mount unit of a
 	// directory stays until it is removed.
 	if pool.Kind != op.Directory {
@@ -206,9 +211,11 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 			return newFinding(op.EffectUnknown, nil, gone, said, advice), nil
 		}
 	}
+
 	if !config && !disks {
 		return newFinding(op.EffectDone, nil, gone+", and no more than that was asked for", said), nil
 	}
+
 	reasons := []string{gone + ": what was on it is gone", said}
 	if config {
 		left, err := p.Host.StoragesOn(ctx, p.Attempt.Node, pool)
@@ -221,6 +228,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 			reasons = append(reasons, "no storage is defined on it any more")
 		}
 	}
+
 	if disks {
 		reasons = append(reasons,
 			fmt.Sprintf("it is not known whether its disks were wiped (%s): "+
@@ -246,6 +254,7 @@ func poolRemains(ctx context.Context, p *Probe, said string) (host.Finding, erro
 				p.Attempt.Node, pool.Name),
 			"some of its datasets may be unmounted: zfs mount -a"), nil
 	}
+
 	reasons := []string{still, said}
 	for _, more := range []string{orphan.String(), proof} {
 		if more != "" {

@@ -137,6 +137,7 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		p: p, elapsed: time.Since(p.Attempt.Announced.At),
 		killed: api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus),
 	}
+
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	switch {
 	case err != nil && inventory.IsHidden(err):
@@ -148,10 +149,12 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		w.gone = fmt.Sprintf("there is no %s guest with VMID %d any more", p.Guest.Type, p.Guest.VMID)
 		return w, nil
 	}
+
 	w.now = at.Config.Seen
 	if err := p.compareBeforeUID(ctx, &w.now); err != nil {
 		return nil, err
 	}
+
 	evidence := op.CompareGuests(p.Before.Identity(), w.now.Identity()).Evidence()
 	switch evidence.Verdict(p.taskSucceeded()) {
 	case op.OtherGuest:
@@ -164,6 +167,7 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		}
 	case op.SameGuest:
 	}
+
 	if err := p.Host.ReadStatus(ctx, p.Guest, &w.now, false); err != nil {
 		return nil, err
 	}
@@ -171,6 +175,7 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		// The request then went to the HA stack, which acts later and with another type of task.
 		w.unknown = "the guest has been put under HA since, which may yet act on the request: look at its HA state and its tasks"
 	}
+
 	if w.restarted, w.stayed, err = sameRun(ctx, p, w.now); err != nil {
 		return nil, err
 	}

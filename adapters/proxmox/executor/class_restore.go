@@ -32,6 +32,7 @@ func restoreDriver() *Driver {
 			} else {
 				query.Set("archive", in.Params.Archive)
 			}
+
 			setBool(query, "unique", in.Params.Unique)
 			setBool(query, "start", in.Params.Start)
 			setBool(query, "allow-identity-mismatch", in.Params.AllowIdentityMismatch)
@@ -49,6 +50,7 @@ func restoreDriver() *Driver {
 				// so it names no other backup. If the backup is gone by now, the host fails before it touches the guest.
 				return nil
 			}
+
 			now, _, err := h.ReadVolume(ctx, t.Node, t.Seen.Archive.ID)
 			if err == nil && now == nil {
 				err = fmt.Errorf("the archive %s does not exist any more", t.Seen.Archive.ID)
@@ -90,6 +92,7 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if err != nil || !seen.Found {
 		return seen, err
 	}
+
 	storage, _, _ := strings.Cut(a.Intent.Params.Archive, ":")
 	seen.Archive, _, err = h.ReadVolumeAs(ctx, seen.Node, a.Intent.Params.Archive, inventory.ForRestore)
 	if err != nil && !inventory.IsNoStorage(err, storage) {
@@ -103,12 +106,14 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: "+
 			"wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
+
 	if seen.Archive != nil {
 		err = checkArchive(ctx, h, a, seen)
 		if err != nil {
 			return op.Observed{}, err
 		}
 	}
+
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
 	return seenOrUnsettled(a.Intent.Target, seen, err)
 }

@@ -50,6 +50,7 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
+
 	s, err := p.readGuest(ctx)
 	if err != nil {
 		return host.Finding{}, err
@@ -57,6 +58,7 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	if api.MatchAny(lateRestoreTexts, p.ExitStatus) && (s.Gone != "" || !sameDisks(p.Before, s.Now)) {
 		decided = decided && f.Evidence.Effect != op.EffectNone
 	}
+
 	switch {
 	case decided && s.Gone == "" && s.Now.Lock == "create":
 		return newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, lockedButIntactText(p, s.Now))...), nil
@@ -220,6 +222,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 			referred = append(referred, volid)
 		}
 	}
+
 	renewed := op.CompareGuests(before.Identity(), now.Identity()).Renewed()
 	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, referred)
 	lostOnes, left := lostVolumes(ctx, p, now.Node, vols.Missing)
@@ -227,6 +230,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		return s.unclear(op.EffectUnknown, left, s.taskOutcome), nil
 	}
 	vols.Missing = lostOnes
+
 	switch {
 	case !renewed && len(vols.Missing) > 0 && !s.taskRan():
 		return s.unclear(op.EffectUnknown,
@@ -269,8 +273,8 @@ func partlyRestored(s *guestResult, residue []string, reasons ...string) host.Fi
 	return f
 }
 
-// remainingVolumes returns the guest's volumes that no configuration refers to. Kept are those that one does. The memory of
-// snapshots only counts if the snapshots are lost.
+// remainingVolumes returns the guest's volumes that no configuration refers to. The argument kept lists those still referred to.
+// The memory of snapshots only counts if the snapshots are lost.
 func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string, snapshotsLost bool) (residue, reasons []string) {
 	storages := []string{p.Attempt.query().Get("storage")}
 	if storages[0] == "" {
@@ -280,11 +284,13 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 		}
 		storages = archive.Storages()
 	}
+
 	for _, volid := range p.Before.Volumes {
 		storage, _, _ := strings.Cut(volid, ":")
 		storages = append(storages, storage)
 	}
 	slices.Sort(storages)
+
 	for _, storage := range slices.Compact(storages) {
 		rows, err := p.Host.VolumesOf(ctx, node, storage, p.Guest.VMID)
 		if err != nil {
@@ -302,6 +308,7 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 		}
 	}
 	slices.Sort(residue)
+
 	old := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return !slices.Contains(p.Before.Volumes, volid) })
 	made := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) })
 	if len(old) > 0 {

@@ -122,12 +122,14 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 	if err != nil || !seen.Found || seen.Snapshot == nil {
 		return seen, err
 	}
+
 	g := *a.Intent.Target.Guest
 	volids, then, sizes, err := volumesInSnapshot(ctx, h, seen.Node, g, seen.Snapshot.Name)
 	memory := then.Drives["vmstate"]
 	isForeign := func(volid string) bool {
 		return !slices.Contains(then.Seen.Volumes, volid) || then.OwnerErrors[volid] != nil
 	}
+
 	var m *inventory.Storages
 	if err == nil && len(volids) > 0 {
 		if m, err = inventory.ReadStorages(ctx, h); err == nil {
@@ -137,6 +139,7 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("look for the volumes in snapshot %s of %s: %w", seen.Snapshot.Name, a.Intent.Target, err)
 	}
+
 	switch {
 	case len(volids) == 0:
 	case a.Intent.Class == op.SnapshotRollback: // it only reads the memory
@@ -205,6 +208,7 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || s.Gone != "" {
 		return goneOrUnreadable(s, err)
 	}
+
 	if !p.isAnnouncedSnapshot(snap) {
 		// A rollback also restores the guest's identity at the snapshot's time. If the guest still has that snapshot, it is
 		// the same one.
@@ -213,6 +217,7 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 			return s.vanished(), nil
 		}
 	}
+
 	if snap != nil {
 		switch lost, err := disksLostInRollback(ctx, s, name); {
 		case err != nil:
@@ -221,6 +226,7 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 			return s.unclear(op.EffectPartial, lost, s.taskOutcome), nil
 		}
 	}
+
 	current := p.isAnnouncedSnapshot(snap) && snap.Current
 	renewed := op.CompareGuests(p.Before.Identity(), s.Now.Identity()).Renewed()
 	switch {
@@ -244,6 +250,7 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 			fmt.Sprintf("the guest's present state comes from snapshot %s, "+
 				"and its generation id is a new one", name), nil)
 	}
+
 	restarted, stayed, err := sameRun(ctx, p, s.Now)
 	if err != nil {
 		return host.Finding{}, err
@@ -252,6 +259,7 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 	if f.Evidence.Effect != op.EffectNone || !s.taskRan() || p.Before.Status == "running" {
 		return f, nil
 	}
+
 	// Only the lock shows that the rollback of a stopped guest ended half-way, and people may have unlocked the guest since.
 	now, err := p.endedJustNow(ctx)
 	if err != nil || now {
@@ -303,6 +311,7 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || s.Gone != "" {
 		return goneOrUnreadable(s, err)
 	}
+
 	exists := p.isAnnouncedSnapshot(snap)
 	isMarked := exists && snap.State != ""
 	wasMarked := p.Before.Snapshot != nil && p.Before.Snapshot.State != "" // force also deletes incomplete snapshots
@@ -332,6 +341,7 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	case !exists:
 		return s.unclear(op.EffectUnknown, gone+", and writ can't tell who deleted it"), nil
 	}
+
 	if wasMarked {
 		return s.unchanged(fmt.Sprintf("snapshot %s of the same time is there, and incomplete as before", name)), nil
 	}
@@ -346,6 +356,7 @@ func probeSnapshotCreate(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || s.Gone != "" {
 		return goneOrUnreadable(s, err)
 	}
+
 	isMarked := snap != nil && snap.State != ""
 	halfMade := isMarked || s.Now.Lock == "snapshot"
 	switch {
@@ -368,6 +379,7 @@ func probeSnapshotCreate(ctx context.Context, p *Probe) (host.Finding, error) {
 	case snap != nil:
 		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has snapshot %s, and writ can't tell who made it", name)), nil
 	}
+
 	reason := fmt.Sprintf("the guest has no snapshot %s", name)
 	if s.taskRan() {
 		reason += "; " + s.taskOutcome + ": a failed task removes what it has created, and logs anything that it can't remove"

@@ -64,6 +64,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	if err != nil && !inventory.IsNoStorage(err, t.Storage()) {
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 	}
+
 	seen := op.Observed{Node: t.Node, NodeOnline: state.Online[t.Node], Quorate: state.Quorate}
 	if v == nil {
 		return seen, nil
@@ -72,6 +73,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	if a.Intent.Class != op.VolumeDelete {
 		return seen, nil // guests refer to no backup
 	}
+
 	m, err := inventory.ReadStorages(ctx, h)
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
@@ -83,7 +85,8 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 	}
-	// An unused disk of its owner doesn't count: removing the entry from the configuration would destroy the disk.
+
+	// The owner's entry for an unused disk doesn't count as a use: removing that entry from the configuration would destroy the disk.
 	isOwnersEntry := func(u inventory.VolumeUse) bool { return u.IsDetached() && u.Guest.Guest.VMID == v.VMID }
 	if i := slices.IndexFunc(users, isOwnersEntry); i >= 0 {
 		owner := users[i].Guest
@@ -92,6 +95,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 			return op.Observed{}, err
 		}
 	}
+
 	users = slices.DeleteFunc(users, isOwnersEntry)
 	v.OtherUsers = len(v.Users) > 0
 	v.Users = append(v.Users, inventory.UseTexts(users)...)
@@ -101,6 +105,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 			seen.SuspectedUsers = append(seen.SuspectedUsers, u.String())
 		}
 	}
+
 	if v.VMID == 0 {
 		return seen, nil
 	}
@@ -109,12 +114,14 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 			return op.Observed{}, fmt.Errorf("find out whether %s was recreated: %w", t, err)
 		}
 	}
+
 	if len(v.Users) == 0 {
 		if v.Users, err = h.Restores(ctx, v.VMID); err != nil {
 			return op.Observed{}, fmt.Errorf("look for a restore of guest %d: %w", v.VMID, err)
 		}
 		v.OtherUsers = len(v.Users) > 0
 	}
+
 	// No configuration on the target node names replicas.
 	jobs, err := h.ReplicationJobs(ctx, v.VMID)
 	if err != nil {
@@ -209,21 +216,25 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 		}
 		return f, nil
 	}
+
 	orphan, proof, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
+
 	still := fmt.Sprintf("storage %s lists it, with the same size and time", storage)
 	if now.CTime == 0 {
 		still = fmt.Sprintf("storage %s lists it, with the same size", storage)
 	} else if op.OnBackupServer(now.ID) {
 		still = fmt.Sprintf("storage %s lists it, with the same time", storage)
 	}
+
 	if orphan.Exists() {
 		f := newFinding(op.EffectUnknown, nil, still, orphan.String())
 		f.MayStillAct = true
 		return f, nil
 	}
+
 	reasons := []string{still}
 	if p.ExitStatus != "" {
 		reasons = append(reasons, said)
@@ -231,6 +242,7 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	if proof != "" {
 		reasons = append(reasons, proof)
 	}
+
 	switch lacks, err := whyVolumeMayLackSnapshots(ctx, p); {
 	case err != nil:
 		return host.Finding{}, err
@@ -267,9 +279,11 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 			return newFinding(op.EffectUnknown, nil, gone, said, away.String()), nil
 		}
 	}
+
 	if before.VMID == 0 || before.Content == "backup" {
 		return newFinding(op.EffectDone, nil, gone, said), nil // no task moves it
 	}
+
 	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
 	if err != nil {
 		return host.Finding{}, err
@@ -281,6 +295,7 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	if !move.Why.Exists() {
 		return newFinding(op.EffectDone, nil, gone, said), nil
 	}
+
 	where := "no storage that could be asked lists a volume of its size and guest"
 	if found := m.Elsewhere(ctx, *before, move.Owners); len(found) > 0 {
 		where = "it may be what is listed as " + api.ClipTo(strings.Join(found, ", "), api.MaxReason)

@@ -27,6 +27,7 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	if a.Nonce != "" {
 		ctx = inventory.WithPriority(ctx)
 	}
+
 	d := x.driver.On(a.Intent.Target)
 	if a.Survey != nil {
 		if a.Intent.Class != op.GuestSetAside { // see host.Look
@@ -39,16 +40,19 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 		}
 		return seen, err
 	}
+
 	if a.Intent.About().Takes == class.TakesGuest {
 		// This survey and its plan ask for several things more than once. Every answer is newer than the look's start, from which
 		// the engine counts the survey's age. The last look, above, shares none of them.
 		ctx = x.host.ReadOnce(ctx)
 	}
+
 	began := time.Now()
 	seen, err := d.Observe(ctx, x.host.Cluster, a)
 	if err == nil {
 		err = x.host.CompareBeforeUID(ctx, &seen, a.SignedDigest)
 	}
+
 	endsRun := a.Intent.About().Requires(class.Running)
 	needsTime := a.Nonce != "" || endsRun
 	if err == nil && seen.Found && needsTime {
@@ -60,6 +64,7 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	if err != nil || !a.Planned || !seen.Found {
 		return seen, err
 	}
+
 	if seen.Plan, err = x.host.Digest(ctx, a, seen); err != nil {
 		return op.Observed{}, err
 	}
@@ -114,11 +119,13 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	if a.Token, err = x.host.tokenOf(announced); err != nil {
 		return host.Finding{}, fmt.Errorf("probe %s: %w", announced.Target, err)
 	}
+
 	d := x.driver.On(a.Target)
 	p := Probe{
 		Host: x.host.Connection, Guest: a.Guest, Before: announced.Observed, ExitStatus: exitStatus, Log: log,
 		Attempt: a, NoEffect: d.NoEffect, Decide: d.Probe,
 	}
+
 	decide := p.run
 	if a.TaskType == "" {
 		decide = func(ctx context.Context) (host.Finding, error) { return d.Probe(ctx, &p) }
@@ -127,6 +134,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	if err != nil {
 		return host.Finding{}, fmt.Errorf("probe %s: %w", announced.Target, err)
 	}
+
 	for _, line := range p.Log {
 		if f.Evidence.Effect == op.EffectNone && api.MatchAny(d.SideEffects, line) {
 			return newFinding(op.EffectPartial, nil,

@@ -29,6 +29,7 @@ func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence
 		if err != nil {
 			return host.Fence{Reasons: []string{fmt.Sprintf("the guest could not be read: %v", err)}}, ctx.Err()
 		}
+
 		now := at.Config.Seen
 		changed := at.Found && now.Digest != t.Seen.Digest
 		hasOwnLine := strings.Contains(at.Config.Option("description"), line)
@@ -45,6 +46,7 @@ func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence
 			why := fmt.Sprintf("the guest's configuration could not be changed, so the request may still match it: %v", last)
 			return host.Fence{Reasons: []string{why}}, ctx.Err()
 		}
+
 		query := harmlessChange(&at.Config, line)
 		query.Set("digest", now.Digest)
 		last = h.Configure(ctx, api.Mutation{

@@ -20,6 +20,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 	if t.Seen.Protection {
 		return host.Lifting{State: host.LeftToPeople, Reason: "the guest is in the recycle bin, so it stays protected"}, nil
 	}
+
 	written := false
 	for range protectTries {
 		now, l, err := checkOwnProtection(ctx, h, t, own)
@@ -32,6 +33,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 			reason := "the fence was lifted, and the guest was protected again right after it. To remove the protection: "
 			return host.Lifting{State: host.LeftToPeople, Reason: reason + unprotectCommand(now, own)}, nil
 		}
+
 		// Check the node's clock as well as the caller's, as one of them may have been changed.
 		switch at, err := h.NodeTime(ctx, now.Node); {
 		case err != nil:
@@ -41,6 +43,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 				now.Node, api.FormatTime(at), api.FormatTime(notBefore))
 			return host.Lifting{State: host.NotYet, Reason: reason}, nil
 		}
+
 		err = unprotect(ctx, h, now, t.Guest, &op.Protection{After: now.Digest, Line: own.Line})
 		if errors.Is(err, errPending) {
 			return host.Lifting{
@@ -52,6 +55,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 		if written || inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, t.Guest) {
 			continue // read it again
 		}
+
 		if _, l, readErr := checkOwnProtection(ctx, h, t, own); readErr == nil && l.State == host.Lifted {
 			return l, nil // only the answer was lost
 		}
@@ -69,6 +73,7 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 	says := func(s host.LiftState, format string, args ...any) (op.Observed, host.Lifting, error) {
 		return op.Observed{}, host.Lifting{State: s, Reason: fmt.Sprintf(format, args...)}, nil
 	}
+
 	where, err := h.Locate(ctx, t.Node, t.Guest)
 	if err != nil {
 		return op.Observed{}, host.Lifting{}, err
@@ -76,6 +81,7 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 	if !where.Found {
 		return says(host.Lifted, "there is no such guest any more")
 	}
+
 	now := where.Config.Seen
 	state, err := h.Identify(ctx, h.At(now.Node))
 	if err == nil && own != nil && now.Protection {

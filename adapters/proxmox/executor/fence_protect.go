@@ -26,6 +26,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		if !ok {
 			return false
 		}
+
 		now := config.Seen
 		_, planned := f.recorded.Planned()
 		if now.Protection && planned && now.Lock != "" {
@@ -33,13 +34,16 @@ func (f *fencing) protect(ctx context.Context) bool {
 			return false
 		}
 		if now.Protection {
-			// That write took the same lock, so every earlier destroy has ended or will fail, see fencing.
+			// The write that set the protection took the same lock as a destroy.
+			// So every earlier destroy has ended or will fail, see fencing.
 			return f.isProtected(ctx, &config)
 		}
+
 		if f.recordsWrite && (!planned || f.recorded.Before != now.Digest) {
 			f.protection = planFor(&config)
 			return false
 		}
+
 		err := f.setProtection(ctx, now)
 		refused := inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, f.attempt.Guest) // it has changed since the read
 		f.written = !refused && !errors.Is(err, errPending)
@@ -49,6 +53,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		if err == nil || refused {
 			continue
 		}
+
 		// The write may have taken effect despite the error, so read again.
 		if again, ok := f.identify(ctx); ok && again.Seen.Protection {
 			return f.isProtected(ctx, &again)
@@ -60,6 +65,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		}
 		return false
 	}
+
 	f.addReason("the guest could not be protected: its configuration keeps changing")
 	return false
 }
@@ -161,6 +167,7 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 			"could hit the next guest with VMID %d", f.attempt.Guest.VMID)
 		return inventory.GuestConfig{}, false
 	}
+
 	now := where.Config.Seen
 	state, err := f.host.Identify(ctx, f.host.At(now.Node))
 	switch {
@@ -176,6 +183,7 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 			"only root on node %s can remove what is left", now.Node)
 		return inventory.GuestConfig{}, false
 	}
+
 	evidence := op.CompareGuests(f.attempt.Seen.Identity(), now.Identity()).Evidence()
 	verdict := evidence.Verdict(false)
 	nothingDiffers := verdict == op.Undecided && len(evidence.Unequal) == 0

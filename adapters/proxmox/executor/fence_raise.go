@@ -57,7 +57,7 @@ func (f *fencing) addReason(format string, args ...any) {
 // the announced one and protected, and the node's tasks were read once more. With a shared token it is never
 // confirmed: a waiting request destroys the guest when its protection is removed.
 //
-// It is never confirmed either if the protection doesn't stop the request, or only an early one. In the latter case
+// The fence also stays unconfirmed if the protection doesn't stop the request, or only stops it early on. In the latter case
 // the guest is protected nevertheless. Nor is it confirmed if the guest is gone: it can't be protected, and a request
 // after the check could destroy a later guest with the VMID.
 //
@@ -74,6 +74,7 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 	if recorded != nil {
 		f.recorded, f.written = recorded.Protection, time.Since(recorded.At).Abs() < planLifetime
 	}
+
 	guest := false
 	switch {
 	case held == class.Respected:
@@ -91,15 +92,18 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 			"look whether one is still waiting on node %s, "+
 			"or restart pvedaemon and pveproxy there, before it is settled", t.Class, t.Node)
 	}
+
 	if _, planned := f.protection.Planned(); planned {
 		return host.Fence{Protection: f.protection, Reasons: f.reasons}, nil
 	}
+
 	// This comes after the write of the protection, as a node that is behind can take long to confirm it.
 	token := f.revokeToken(ctx)
 	tasks := f.rereadTasks(ctx)
 	if err := ctx.Err(); err != nil {
 		return host.Fence{}, fmt.Errorf("fence %s: %w", t.Target, err)
 	}
+
 	fence := host.Fence{
 		Confirmed: token && guest && tasks, Gone: f.gone, Digest: f.digest, Protection: f.protection, Reasons: f.reasons,
 	}
@@ -127,6 +131,7 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 		f.addReason("the attempt's token can't be made void: %s", f.attempt.Token.Untouchable)
 		return false
 	}
+
 	by := api.Scope{User: f.host.Service.User, Token: f.attempt.Token.Name}
 	at, other, err := f.host.QuorateEndpoint(ctx, f.attempt.Node)
 	if err == nil {
@@ -142,6 +147,7 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 	default:
 		f.addReason("the attempt's token was made void through the guest's own node, there was no other to ask")
 	}
+
 	// Read even after an error, as the write may have succeeded or the token may have been revoked before.
 	if err := f.awaitRevocation(ctx, by); err != nil {
 		f.addReason("node %s is not known to refuse the attempt's token: %v. "+
@@ -150,6 +156,7 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 		return false
 	}
 	f.addReason("node %s itself shows the token as void", f.attempt.Node)
+
 	if f.voidAt, err = f.host.NodeTime(ctx, f.attempt.Node); err != nil {
 		// Without the time, it isn't known when the guest's protection may be removed.
 		f.addReason("its clock could not be read: %v", err)
@@ -165,10 +172,12 @@ func (f *fencing) awaitRevocation(ctx context.Context, by api.Scope) error {
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, max(f.host.SyncTimeout, inventory.DefaultSyncTimeout))
 	defer cancel()
+
 	at, err := f.host.DirectEndpoint(ctx, f.attempt.Node)
 	if err != nil {
 		return err
 	}
+
 	var known error // the node's last state
 	for pause := inventory.FirstPause; ; pause = min(2*pause, inventory.LastPause) {
 		t, found, err := f.host.Service.Read(ctx, at, by)
@@ -186,6 +195,7 @@ func (f *fencing) awaitRevocation(ctx context.Context, by api.Scope) error {
 		default:
 			known = err
 		}
+
 		if inventory.Wait(polling, pause) != nil {
 			return known
 		}

@@ -38,11 +38,13 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 	if t.Token, err = h.tokenOf(announced); err != nil {
 		return host.TaskSearch{}, fmt.Errorf("look for the tasks of an attempt: %w", err)
 	}
+
 	s := host.TaskSearch{Exact: t.Token.Name != ""}
 	if t.TaskType == "" {
 		s.Complete = true
 		return s, nil
 	}
+
 	tr, err := h.filterFor(ctx, t)
 	if err == nil {
 		err = h.searchNode(ctx, tr, &s)
@@ -56,6 +58,7 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 		s.Reasons = append(s.Reasons,
 			fmt.Sprintf("node %s, the only one that can have run the request, could not be asked: %v", t.Node, err))
 	}
+
 	h.searchLog(ctx, tr, &s)
 	if s.Exact {
 		h.searchOtherNodes(ctx, tr, &s)

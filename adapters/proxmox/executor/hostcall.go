@@ -21,6 +21,7 @@ func (x callExecutor) Observe(ctx context.Context, a host.Attempt) (op.Observed,
 	if err := a.Intent.Check(); err != nil {
 		return op.Observed{}, fmt.Errorf("look at the target: %w", err)
 	}
+
 	seen, err := x.readTarget(ctx, a.Intent.Target)
 	if err != nil || !seen.Found {
 		return seen, err
@@ -30,6 +31,7 @@ func (x callExecutor) Observe(ctx context.Context, a host.Attempt) (op.Observed,
 			return op.Observed{}, err
 		}
 	}
+
 	if a.Caller == nil {
 		return seen, nil
 	}
@@ -89,16 +91,19 @@ func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.
 		refusal := errors.New("launch: refused before anything was sent: the announcement isn't this attempt's call")
 		return "", host.Definite(errors.Join(refusal, err))
 	}
+
 	if !h.claimLaunch(announced.OpID) {
 		return "", fmt.Errorf("launch: the request of op id %s may already have been sent, and its outcome is unknown",
 			announced.OpID)
 	}
+
 	if err := x.prepare(ctx, a, announced); err != nil {
 		if host.IsDefinite(err) && api.Unavailable(err) {
 			err = host.Unreached(err)
 		}
 		return "", fmt.Errorf("prepare the launch: %w", err)
 	}
+
 	upid, err := a.Caller.Send(ctx, announced.Request)
 	if err != nil || upid == "" {
 		return "", err

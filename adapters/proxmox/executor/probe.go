@@ -77,10 +77,12 @@ func (p *Probe) proofNeverStarted(ctx context.Context) string {
 	if !api.MatchAny(killedTexts, p.ExitStatus) || !slices.Equal(p.Log, []string{emptyLog}) {
 		return ""
 	}
+
 	// What can't be read proves nothing.
 	if !p.Host.SeesLog(ctx) {
 		return ""
 	}
+
 	tasks, err := p.tasks(ctx)
 	if err != nil || len(tasks) != 1 {
 		return ""
@@ -89,6 +91,7 @@ func (p *Probe) proofNeverStarted(ctx context.Context) string {
 	if err != nil {
 		return ""
 	}
+
 	at, err := p.Host.DirectEndpoint(ctx, task.Node) // other nodes' copies may be behind
 	if err != nil {
 		return ""
@@ -97,6 +100,7 @@ func (p *Probe) proofNeverStarted(ctx context.Context) string {
 	if err != nil {
 		return ""
 	}
+
 	// All nodes share the log, which drops its oldest lines. It has everything that this node wrote after its oldest
 	// line.
 	older := func(r inventory.LogRow) bool { return r.Node == task.Node && int64(r.Time) < int64(task.Start) }

@@ -20,6 +20,7 @@ func (p *Probe) endedEarly(ctx context.Context, texts []api.Pattern) (f host.Fin
 	if !api.MatchAny(texts, p.ExitStatus) {
 		return host.Finding{}, false, nil
 	}
+
 	raised := fmt.Sprintf("the host raises %q before any effect", api.Clip(p.ExitStatus))
 	if p.Attempt.ByRoot {
 		f, err := p.checkRootTasks(ctx, newFinding(op.EffectNone, nil, raised))
@@ -29,6 +30,7 @@ func (p *Probe) endedEarly(ctx context.Context, texts []api.Pattern) (f host.Fin
 		// Tasks of other ops look like duplicates.
 		return newFinding(op.EffectNone, nil, raised), true, nil
 	}
+
 	all, running, err := p.duplicateTasks(ctx)
 	switch {
 	case err != nil:
@@ -36,6 +38,7 @@ func (p *Probe) endedEarly(ctx context.Context, texts []api.Pattern) (f host.Fin
 	case running != "":
 		return anotherRuns(running, raised), true, nil
 	}
+
 	further := slices.DeleteFunc(all, func(t host.Task) bool { return api.MatchAny(texts, t.ExitStatus) })
 	if len(further) == 0 {
 		return newFinding(op.EffectNone, nil, raised,

@@ -34,6 +34,7 @@ var flockTexts = api.WholeTexts(
 func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
 	s := &guestResult{Probe: p, taskOutcome: fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))}
 	s.Killed = api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(flockTexts, p.ExitStatus)
+
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	switch {
 	case err != nil && inventory.IsHidden(err):
@@ -45,6 +46,7 @@ func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
 		s.Gone = fmt.Sprintf("there is no %s guest with VMID %d any more", p.Guest.Type, p.Guest.VMID)
 		return s, nil
 	}
+
 	s.Now = at.Config.Seen
 	if err := p.compareBeforeUID(ctx, &s.Now); err != nil {
 		return nil, err
@@ -52,6 +54,7 @@ func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
 	if err := p.Host.ReadStatus(ctx, p.Guest, &s.Now, false); err != nil {
 		return nil, err
 	}
+
 	if s.Killed {
 		s.leftover, _, err = p.orphanProcesses(ctx)
 	}
@@ -199,6 +202,7 @@ func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival
 	if err != nil {
 		return own, op.Obstacle{}, err
 	}
+
 	for _, row := range rows {
 		u, err := api.ParseUPID(row.UPID)
 		if err != nil || row.UPID == own.UPID {
@@ -212,6 +216,7 @@ func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival
 	if own.UPID == "" {
 		return own, op.Becausef("node %s does not list it any more, nor what else was done", p.Attempt.Node), nil
 	}
+
 	for _, u := range logged {
 		doesTheSame := u.Node == tr.Node && u.Type == tr.Type && u.ID == tr.ID
 		if doesTheSame && int64(u.Start) >= tr.From && u.String() != own.UPID {

@@ -35,6 +35,7 @@ func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof 
 	if p.neverStarted != "" {
 		return op.Obstacle{}, p.neverStarted, nil
 	}
+
 	node := p.Attempt.Node
 	child, look := "lvremove, zfs or rbd, may still be removing a volume", "volumes"
 	if p.Attempt.Target.Disk != "" {
@@ -42,6 +43,7 @@ func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof 
 	}
 	what := fmt.Sprintf("the task's worker was killed or interrupted (%q), and a child of it, such as %s",
 		api.Clip(p.ExitStatus), child)
+
 	found, err := p.tasks(ctx)
 	if err != nil {
 		return op.Obstacle{}, "", err
@@ -50,6 +52,7 @@ func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof 
 	if err != nil {
 		return op.Obstacle{}, "", err
 	}
+
 	if len(found) == 0 {
 		return op.Becausef("%s; node %s lists no such task any more, "+
 			"so writ can't tell whether it has restarted since", what, node), "", nil
@@ -67,6 +70,7 @@ func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof 
 				what, node, up, began, upid, look), "", nil
 		}
 	}
+
 	return op.Obstacle{}, fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, "+
 		"and no child of it is left",
 		api.Clip(p.ExitStatus), node), nil

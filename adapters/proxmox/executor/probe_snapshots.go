@@ -47,6 +47,7 @@ func whyGuestMayLackSnapshots(ctx context.Context, p *Probe, node string, left [
 	if spared || !p.taskMayHaveActed() || len(left) == 0 {
 		return op.Obstacle{}, nil
 	}
+
 	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
 	if err != nil {
 		return op.Obstacle{}, err
@@ -55,6 +56,7 @@ func whyGuestMayLackSnapshots(ctx context.Context, p *Probe, node string, left [
 	if err != nil {
 		return op.Obstacle{}, err
 	}
+
 	hadSnapshots := len(rows) > 0 || removal.LogShowsLoss(p.Log)
 	var volids []string
 	for _, volid := range left {
@@ -65,6 +67,7 @@ func whyGuestMayLackSnapshots(ctx context.Context, p *Probe, node string, left [
 			volids = append(volids, volid)
 		}
 	}
+
 	if len(volids) == 0 {
 		return op.Obstacle{}, nil
 	}
@@ -106,6 +109,7 @@ func disksLostInRollback(ctx context.Context, s *guestResult, snapshot string) (
 	if !p.taskMayHaveActed() || p.taskSucceeded() || s.Now.Node != p.Before.Node {
 		return "", nil
 	}
+
 	volids, _, _, err := volumesInSnapshot(ctx, p.Host.Cluster, s.Now.Node, p.Guest, snapshot)
 	if err != nil {
 		return "", err
@@ -114,12 +118,14 @@ func disksLostInRollback(ctx context.Context, s *guestResult, snapshot string) (
 	if err != nil {
 		return "", err
 	}
+
 	var lost, sources []string
 	for _, volid := range volids {
 		storage := m.StorageOf(volid)
 		if storage.Type != "lvmthin" {
 			continue
 		}
+
 		_, name, _ := strings.Cut(volid, ":")
 		found := p.Host.CheckVolumes(ctx, s.Now.Node, op.ParseVolumeName(name).DiskOwner, []string{volid})
 		if found.Failed != nil {
@@ -130,6 +136,7 @@ func disksLostInRollback(ctx context.Context, s *guestResult, snapshot string) (
 			sources = append(sources, fmt.Sprintf("%s/snap_%s_%s", storage.VGName, name, snapshot))
 		}
 	}
+
 	if len(lost) == 0 {
 		return "", nil
 	}

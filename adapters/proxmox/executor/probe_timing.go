@@ -64,6 +64,7 @@ func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 	if p.Attempt.Token.Name == "" || endedPromptly {
 		return nil
 	}
+
 	// The attempt's token was made after the announcement, and then the target was read again.
 	if then, known, err := p.Host.clockBefore(ctx, p.Attempt); err == nil && known {
 		f.Looked = then
@@ -71,6 +72,7 @@ func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 	if p.Attempt.Target.Guest == nil {
 		return nil
 	}
+
 	restore, err := p.restoredOver(ctx, f.Looked)
 	switch {
 	case err != nil:
@@ -84,8 +86,8 @@ func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 	return nil
 }
 
-// restoredOver returns a task that has replaced the announced guest since it was observed, or "". It runs on the
-// guest's node. again is when the guest was observed once more by the node's clock, if known.
+// restoredOver returns a task that has replaced the announced guest since it was observed, or "". Such a task runs on
+// the guest's node. The argument again is the time of the second observation by the node's clock, or zero if unknown.
 func (p *Probe) restoredOver(ctx context.Context, again time.Time) (string, error) {
 	since := p.Before.NodeTime
 	switch {
@@ -95,6 +97,7 @@ func (p *Probe) restoredOver(ctx context.Context, again time.Time) (string, erro
 	default: // the clocks of host and service may be half a minute apart
 		since = p.Attempt.Announced.At.Add(-time.Minute).Unix()
 	}
+
 	typ := op.RestoreOverwrite.On(p.Attempt.Target).Requests[p.Attempt.Target.Kind()].Task
 	rows, err := p.Host.ListTasks(ctx, p.Attempt.Node, url.Values{
 		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {typ},
@@ -103,6 +106,7 @@ func (p *Probe) restoredOver(ctx context.Context, again time.Time) (string, erro
 	if err != nil {
 		return "", err
 	}
+
 	own := ":" + p.Attempt.Announced.Credential + ":"
 	for _, row := range rows {
 		if !strings.HasSuffix(row.UPID, own) {

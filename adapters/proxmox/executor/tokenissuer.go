@@ -58,6 +58,7 @@ func (h *Launcher) tokenIssuer(d *Driver, t Attempt, a host.Attempt) *tokenIssue
 func (p *tokenIssuer) issue(ctx context.Context) (*api.Credential, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.host.Lease)
 	defer cancel()
+
 	// If one of the first three steps fails, the host has nothing of this attempt.
 	if err := p.checkNode(ctx); err != nil {
 		return nil, host.Definite(err)
@@ -72,8 +73,9 @@ func (p *tokenIssuer) issue(ctx context.Context) (*api.Credential, error) {
 	if err != nil {
 		return nil, err
 	}
-	// From here on, the host has a token of this attempt, and then one that can destroy the guest. Only this process
-	// has its secret, and drops it after any error.
+
+	// From here on, the host has a token of this attempt, which can destroy the guest once it has its rights. Only this process
+	// has the token's secret, and drops it after any error.
 	if err := p.grantRights(ctx); err != nil {
 		p.discard(ctx)
 		return nil, host.Definite(err)
@@ -109,10 +111,12 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 		// The nonce is new and random. Only a clone of this process can share it, and makeToken detects that clone's token.
 		return nil
 	}
+
 	list, err := p.host.List(ctx, p.at)
 	if err != nil {
 		return err
 	}
+
 	missing := make(map[int]bool)
 	for _, n := range p.earlier {
 		missing[n] = true
@@ -127,6 +131,7 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 		}
 		delete(missing, n)
 	}
+
 	for _, n := range slices.Sorted(maps.Keys(missing)) {
 		by := p.by
 		by.Token = fmt.Sprintf("%s%d", p.prefix, n)
@@ -163,12 +168,14 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 				"this machine was suspended, or a clock is wrong",
 				p.attempt.Node, late.Round(time.Second)))
 	}
+
 	// The random part distinguishes our token from that of a copy of this process with the same op id, as a running
 	// virtual machine can be cloned.
 	var launch [8]byte
 	_, _ = rand.Read(launch[:]) // never fails
 	p.comment = fmt.Sprintf("writ op=%s attempt=%d %s launch=%s %s", p.opID, p.number, p.what,
 		hex.EncodeToString(launch[:]), access.ClockNote(now))
+
 	secret, err := p.host.Make(ctx, p.at, p.by, now.Add(p.host.Lease).Unix(), p.comment)
 	switch {
 	case err == nil:
@@ -256,6 +263,7 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 		}
 		p.by.Rights = slices.Concat(p.by.Rights, more)
 	}
+
 	for _, r := range p.by.Rights {
 		if err := p.host.Grant(ctx, p.at, p.by, r); err != nil {
 			return err
@@ -266,6 +274,7 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for _, r := range p.by.Rights {
 		if err := p.checkRight(ctx, r); err != nil {
 			return err
