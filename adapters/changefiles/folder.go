@@ -148,6 +148,7 @@ func (d dayFile) read(ctx context.Context, at change.Position, yield func(rawLin
 		return at, false
 	}
 	defer file.Close()
+
 	for {
 		lines, err := linesOf(ctx, file, at, at+blockSize)
 		if err != nil {
@@ -157,6 +158,7 @@ func (d dayFile) read(ctx context.Context, at change.Position, yield func(rawLin
 		if len(lines) == 0 {
 			return at, true
 		}
+
 		for _, l := range lines {
 			if !yield(l, nil) {
 				return at, false

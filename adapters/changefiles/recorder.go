@@ -198,7 +198,7 @@ func (r *Recorder) Failing() bool {
 	return r.failing
 }
 
-// run writes what is waiting, until the recorder is closed. What comes during a write shares the next sync.
+// run writes queued entries until the recorder is closed. Entries that arrive during a write share the next sync.
 func (r *Recorder) run() {
 	defer close(r.done)
 	w := &writer{Folder: r.Folder, opts: r.opts}
@@ -208,6 +208,7 @@ func (r *Recorder) run() {
 			w.release()
 		}
 	}()
+
 	retry := time.NewTimer(retryInterval)
 	defer retry.Stop()
 	for {
@@ -216,12 +217,14 @@ func (r *Recorder) run() {
 		case <-retry.C:
 		}
 		r.endMinute(false)
+
 		r.mu.Lock()
 		batch := r.waiting
 		gap := r.gap
 		closing := r.closing
 		r.waiting = nil
 		r.mu.Unlock()
+
 		var entries []change.Entry
 		if gap.Missed > 0 {
 			entries = append(entries, change.Entry{Kind: change.Missed, Gap: &gap})
@@ -231,6 +234,7 @@ func (r *Recorder) run() {
 				entries = append(entries, b.Entry)
 			}
 		}
+
 		if closing {
 			w.opts.CheckSpace = nil // the last lines are few, and a gap would be forgotten
 		}
@@ -238,10 +242,12 @@ func (r *Recorder) run() {
 		if err != nil {
 			r.alarm(err)
 		}
+
 		r.mu.Lock()
 		r.start = w.start
 		r.mu.Unlock()
 		r.wrote(batch, gap, w.end, w.prev, err)
+
 		if closing {
 			return
 		}
@@ -264,6 +270,7 @@ func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, n
 			r.opts.Log.Warn("changes are recorded again")
 			r.failing = false
 		}
+
 		r.end, r.newest = end, newest
 		for _, w := range batch {
 			if w.Result != nil {
@@ -274,6 +281,7 @@ func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, n
 		r.grown = make(chan struct{})
 	}
 	r.mu.Unlock()
+
 	for _, w := range batch {
 		if w.written != nil {
 			w.written <- err
@@ -311,20 +319,22 @@ func (r *Recorder) List(ctx context.Context, q change.Query) (change.Page, error
 	})
 }
 
-// Follow returns the lines from a position on, oldest first, and waits for new ones until ctx ends. Whenever it has to wait,
-// it says so.
+// Follow returns the lines from a position on, oldest first, and waits for new ones until ctx ends. Before it waits, it yields
+// a line with CaughtUp set, if the end is known.
 func (r *Recorder) Follow(ctx context.Context, from change.Position) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		for {
 			r.mu.Lock()
 			end, grown := r.end, r.grown
 			r.mu.Unlock()
+
 			if end > 0 && from > end {
 				from = end.Day() // newer files were removed
 			}
 			if !r.beginsLine(ctx, from) {
-				from = from.Day() // another file has replaced the day's: better twice than never
+				from = from.Day() // the day's file was replaced, so repeat lines rather than miss them
 			}
+
 			for l, err := range r.forwards(ctx, from) {
 				if err == nil && l.next() > end {
 					break // it may not be durable yet
@@ -334,6 +344,7 @@ func (r *Recorder) Follow(ctx context.Context, from change.Position) iter.Seq2[L
 				}
 				from = l.next()
 			}
+
 			if end > 0 && !yield(Line{Next: from, CaughtUp: true}, nil) { // otherwise the end isn't known yet
 				return
 			}

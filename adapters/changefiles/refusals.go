@@ -24,11 +24,13 @@ type rateWindow struct {
 // Refuse records a refusal, or counts it if the minute has had too many. It doesn't wait for the disk: nothing was done.
 func (r *Recorder) Refuse(no change.Refusal) {
 	r.endMinute(false)
+
 	r.mu.Lock()
 	m := &r.window
 	if m.began.IsZero() {
 		m.began = r.opts.Now()
 	}
+
 	n, most := &m.refusals, maxRefusals
 	if !no.Authenticated() {
 		n, most = &m.signIns, maxSignIns
@@ -40,6 +42,7 @@ func (r *Recorder) Refuse(no change.Refusal) {
 		m.more++
 	}
 	r.mu.Unlock()
+
 	if fits {
 		r.add(waiting{Entry: change.Entry{
 			Kind:   change.Denied,

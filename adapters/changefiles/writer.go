@@ -45,12 +45,14 @@ func (w *writer) write(entries []change.Entry) error {
 			return err
 		}
 	}
+
 	var text []byte
 	prev := w.prev
 	var stored []change.Entry
 	for _, e := range entries {
 		stored = append(stored, e.Stored()...)
 	}
+
 	for _, e := range stored {
 		if e.At.IsZero() {
 			e.At = now
@@ -63,6 +65,7 @@ func (w *writer) write(entries []change.Entry) error {
 		text = append(text, line...)
 		text = append(text, '\n')
 	}
+
 	w.start = cmp.Or(w.start, w.end)
 	w.dirty = true
 	if _, err := w.file.WriteAt(text, w.end.Offset()); err != nil {
@@ -71,6 +74,7 @@ func (w *writer) write(entries []change.Entry) error {
 	if err := w.file.Sync(); err != nil {
 		return err
 	}
+
 	w.dirty, w.prev = false, prev
 	w.end += change.Position(len(text))
 	return nil
@@ -84,8 +88,9 @@ func (w *writer) prepare(now time.Time, idle bool) error {
 			return err
 		}
 	}
+
 	if w.dirty {
-		// Synced, as the next line can go into another file: after a power failure, removed lines would be back before it.
+		// Sync, because the next line can go into another file. Otherwise a power failure could bring the removed lines back before it.
 		if err := errors.Join(w.file.Truncate(w.end.Offset()), w.file.Sync()); err != nil {
 			return err
 		}
@@ -95,6 +100,7 @@ func (w *writer) prepare(now time.Time, idle bool) error {
 		w.close() // the next write finds the end again
 		return errors.New("the newest file was removed, or changed by another program")
 	}
+
 	today := change.DayOf(now)
 	if w.file != nil && (today == w.day || today == w.day-change.OneDay) { // the clock can be set back a little after midnight
 		return nil
@@ -164,11 +170,13 @@ func (w *writer) open(now time.Time) error {
 		}
 		w.release = release
 	}
+
 	files, err := w.files()
 	w.end = 0
 	if err != nil || len(files) == 0 {
 		return err
 	}
+
 	newest := files[len(files)-1]
 	w.end, w.day = newest.first, newest.day
 	for last, err := range w.backwards(context.Background(), math.MaxInt64) {
@@ -179,6 +187,7 @@ func (w *writer) open(now time.Time) error {
 		w.prev = cmp.Or(w.prev, change.Digest(last.text)) // if another program has removed lines, the next one shows it
 		break
 	}
+
 	if w.file, err = os.OpenFile(newest.path, os.O_RDWR, 0); err != nil {
 		return err
 	}
