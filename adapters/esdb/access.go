@@ -33,12 +33,14 @@ func Allow(ctx context.Context, o Options, account string, exclusive bool) error
 	c := newClient(t, o.Logger)
 	c.accept = c.checkVersion
 	defer c.close()
+
 	if err := c.change(ctx, allMetadata, "$metadata", func(all fields) error { return all.allow("$acl", account) }); err != nil {
 		return fmt.Errorf("allow %s to read $all: %w", account, err)
 	}
 	if !exclusive {
 		return nil
 	}
+
 	if err := c.change(ctx, defaultLists, "settings", func(all fields) error {
 		only, err := json.Marshal(account)
 		if err != nil {
@@ -98,6 +100,7 @@ func (f fields) allow(list, account string) error {
 			return fmt.Errorf("its %s is not an access list: %w", list, err)
 		}
 	}
+
 	var readers []string
 	if given := acl["$r"]; given.Kind() == '"' {
 		readers = make([]string, 1)
@@ -109,6 +112,7 @@ func (f fields) allow(list, account string) error {
 			return err
 		}
 	}
+
 	if !slices.Contains(readers, account) {
 		readers = append(readers, account)
 	}
@@ -142,6 +146,7 @@ func (c *client) tryChange(ctx context.Context, stream eventstore.StreamID, typ 
 	if err != nil {
 		return err
 	}
+
 	expected, now := eventstore.NoStream(), fields{}
 	head, err := c.headOver(limited, l, stream)
 	switch {
@@ -154,6 +159,7 @@ func (c *client) tryChange(ctx context.Context, stream eventstore.StreamID, typ 
 			return &eventstore.CorruptError{Stream: stream, Why: "its newest event is not a JSON object: " + clip(err.Error())}
 		}
 	}
+
 	before, err := json.Marshal(now, json.Deterministic(true))
 	if err != nil {
 		return err
@@ -165,6 +171,7 @@ func (c *client) tryChange(ctx context.Context, stream eventstore.StreamID, typ 
 	if err != nil || string(after) == string(before) {
 		return err
 	}
+
 	e := eventstore.Proposed{Type: typ, Data: after}
 	_, _ = rand.Read(e.ID[:]) // never fails
 	_, err = c.append(ctx, stream, expected, []eventstore.Proposed{e})

@@ -34,11 +34,13 @@ func (c *client) send(
 	if err != nil {
 		return eventstore.Appended{}, err
 	}
+
 	began := l.now()
 	call, err := l.streams.Append(ctx)
 	if err != nil {
 		return eventstore.Appended{}, c.failed(ctx, l, began, err, nil)
 	}
+
 	// Send returns io.EOF if the server has already answered. The reply holds the reason.
 	err = call.Send(optionsOf(stream, expected))
 	for i := 0; err == nil && i < len(events); i++ {
@@ -47,6 +49,7 @@ func (c *client) send(
 	if err != nil && !errors.Is(err, io.EOF) {
 		return eventstore.Appended{}, c.failed(ctx, l, began, err, nil)
 	}
+
 	// The server appends nothing before the request is closed. If this call fails, the request may
 	// still have arrived.
 	reply, err := call.CloseAndRecv()
@@ -54,6 +57,7 @@ func (c *client) send(
 		return eventstore.Appended{}, c.failed(ctx, l, began, err, call.Trailer())
 	}
 	l.sawMessage()
+
 	done, err := checkAppendReply(stream, expected, len(events), reply)
 	var wrong *eventstore.WrongRevisionError
 	switch {
@@ -92,7 +96,7 @@ func (c *client) awaitVisible(ctx context.Context, l *nodeConn, stream eventstor
 // visibleWithin limits the wait for a committed event. In a deleted stream it never appears.
 const visibleWithin = time.Second
 
-// lookUp settles a success without a position. EventStoreDB answers so whenever an append is repeated
+// lookUp settles a success without a position. EventStoreDB returns that for a repeated append
 // whose events are on record but no longer readable. lookUp reads whether exactly these events are at
 // their place. If not, the stream was deleted or truncated, and repeating the append would not help.
 // If the read fails, lookUp returns unclear.
@@ -104,6 +108,7 @@ func (c *client) lookUp(
 		Stream: stream,
 		Why:    fmt.Sprintf("an append at %s is on record but can't be read: the stream was deleted or truncated", expected),
 	}
+
 	var done eventstore.Appended
 	for next := expected.Next(); len(events) > 0; {
 		p, err := c.pageOver(ctx, l, stream, next, len(events))
@@ -114,6 +119,7 @@ func (c *client) lookUp(
 		case err != nil:
 			return eventstore.Appended{}, unclear
 		}
+
 		for i, e := range p.events {
 			w := events[i]
 			isSameEvent := e.ID == w.ID && e.Type == w.Type
@@ -156,6 +162,7 @@ func checkAppendReply(
 				),
 			}
 		}
+
 		// Position 0 belongs to the database's own first record.
 		position := r.Success.GetPosition().GetCommitPosition()
 		if position == 0 || position > maxNumber {

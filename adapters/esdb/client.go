@@ -106,10 +106,12 @@ func (c *client) run(a *connectAttempt, pause time.Duration, hint string) {
 	defer cancel()
 	stop := c.onEnd(cancel)
 	defer stop()
+
 	a.err = c.wait(ctx, pause)
 	if a.err == nil {
 		a.conn, a.err = c.connect(ctx, hint)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(a.done)
@@ -143,6 +145,7 @@ func (c *client) connect(ctx context.Context, hint string) (*nodeConn, error) {
 		if told == "" || told == addr {
 			return nil
 		}
+
 		// The node named the leader. If that is wrong, the next attempt uses gossip.
 		if l, _, err = c.inspect(ctx, told, told); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", told, err))
@@ -150,11 +153,13 @@ func (c *client) connect(ctx context.Context, hint string) (*nodeConn, error) {
 		}
 		return l
 	}
+
 	if hint != "" {
 		if l := try(hint, hint); l != nil {
 			return l, nil
 		}
 	}
+
 	node := c.target.node
 	if node == "" {
 		var err error

@@ -95,6 +95,7 @@ func cutCredentials(s string) (bare, user string, password Secret, err error) {
 	if !ok {
 		return "", "", "", errors.New("it must begin with kurrentdb:// or kurrentdb+discover://, or with esdb:// or esdb+discover://")
 	}
+
 	authority, tail := rest, ""
 	if i := strings.IndexAny(rest, "/?#"); i >= 0 {
 		authority, tail = rest[:i], rest[i:]
@@ -108,6 +109,7 @@ func cutCredentials(s string) (bare, user string, password Secret, err error) {
 	if at < 0 {
 		return scheme + "://" + rest, "", "", nil
 	}
+
 	name, secret, _ := strings.Cut(authority[:at], ":")
 	user, errUser := url.PathUnescape(name)
 	pass, errPass := url.PathUnescape(secret)
@@ -127,6 +129,7 @@ func parseBare(s string) (*target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("settings: %s", err)
 	}
+
 	for key, given := range values {
 		used, known := settings[strings.ToLower(key)]
 		if !known {
@@ -142,6 +145,7 @@ func parseBare(s string) (*target, error) {
 			delete(values, key)
 		}
 	}
+
 	c, err := esdb.ParseConnectionString(strings.TrimSuffix(address+"?"+values.Encode(), "?"))
 	if err != nil {
 		return nil, fmt.Errorf("%s", err)
@@ -149,6 +153,7 @@ func parseBare(s string) (*target, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("%s", err)
 	}
+
 	t := &target{
 		callTimeout: defaultCallTimeout, gossipTimeout: time.Duration(c.GossipTimeout) * time.Second,
 		keepAliveInterval: c.KeepAliveInterval, keepAliveTimeout: c.KeepAliveTimeout,
@@ -156,6 +161,7 @@ func parseBare(s string) (*target, error) {
 	if c.DefaultDeadline != nil {
 		t.callTimeout = *c.DefaultDeadline
 	}
+
 	if err := checkSafe(c, t); err != nil {
 		return nil, err
 	}

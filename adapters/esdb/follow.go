@@ -82,6 +82,7 @@ func (f *follower) run(ctx context.Context) error {
 	if err := f.check(); err != nil {
 		return err
 	}
+
 	failingSince := time.Time{}
 	for failures := 0; ; {
 		if err := ctx.Err(); err != nil {
@@ -90,6 +91,7 @@ func (f *follower) run(ctx context.Context) error {
 		if f.finite && !before(f.at, f.until) {
 			return nil
 		}
+
 		f.moved, f.since = false, time.Time{}
 		err := f.subscribeOnce(ctx)
 		switch {
@@ -100,6 +102,7 @@ func (f *follower) run(ctx context.Context) error {
 		case f.permanent(err):
 			return err
 		}
+
 		lasted := !f.since.IsZero() && time.Since(f.since) > 2*maxBackoff
 		if failures == 0 || f.moved || lasted {
 			failures, failingSince = 0, time.Now()
@@ -107,6 +110,7 @@ func (f *follower) run(ctx context.Context) error {
 		if f.finite && time.Since(failingSince) > f.store.client.target.callTimeout {
 			return err
 		}
+
 		failures++
 		if failures == 1 {
 			f.store.log.WarnContext(ctx, "eventstoredb: subscription interrupted, resuming", "err", err)
@@ -150,28 +154,33 @@ func (f *follower) subscribeOnce(ctx context.Context) error {
 	if err := f.checkLastEvent(ctx); err != nil {
 		return err
 	}
+
 	c, leave, err := f.store.subscriptionConns.acquire()
 	if err != nil {
 		return err
 	}
 	defer leave()
+
 	limited, done := c.call(ctx)
 	l, err := c.acquire(limited)
 	done()
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancelCause(requireLeader(ctx))
 	defer cancel(nil) // frees the call
 	// While the subscription catches up, the server sends messages all the time, so a timeout detects a
 	// hung server. Afterwards silence is normal, and keepalive detects dead connections.
 	silence := time.AfterFunc(c.target.callTimeout, func() { cancel(errTimeout) })
 	defer silence.Stop()
+
 	began := l.now()
 	call, err := l.streams.Read(ctx, &streams.ReadReq{Options: f.options()})
 	if err != nil {
 		return c.failed(ctx, l, began, err, nil)
 	}
+
 	for live := false; ; {
 		if !live {
 			silence.Reset(c.target.callTimeout)
@@ -184,6 +193,7 @@ func (f *follower) subscribeOnce(ctx context.Context) error {
 		if err != nil {
 			return f.refused(c.failed(ctx, l, began, err, call.Trailer()))
 		}
+
 		l.sawMessage()
 		if _, ok := reply.GetContent().(*streams.ReadResp_CaughtUp_); ok {
 			live = true
@@ -212,12 +222,13 @@ func (f *follower) refused(err error) error {
 }
 
 // checkLastEvent checks, before a subscription resumes, that the last delivered event still exists. If
-// not, the database was restored to an earlier state, and the events after that position are not those
-// that follow.
+// not, the database was restored to an earlier state, and the events after that position don't continue
+// the history that was delivered.
 func (f *follower) checkLastEvent(ctx context.Context) error {
 	if f.last.ID == (eventstore.EventID{}) {
 		return nil
 	}
+
 	gone := &eventstore.CorruptError{
 		Stream: f.last.Stream,
 		Why: fmt.Sprintf(
@@ -225,6 +236,7 @@ func (f *follower) checkLastEvent(ctx context.Context) error {
 			f.last.Revision, f.last.Position,
 		),
 	}
+
 	var corrupt *eventstore.CorruptError
 	p, err := f.store.page(ctx, f.last.Stream, f.last.Revision, 1)
 	switch {
@@ -275,6 +287,7 @@ func (f *follower) take(ctx context.Context, reply *streams.ReadResp) error {
 		if p > maxNumber {
 			return invalidReply("a checkpoint at %d", p)
 		}
+
 		at := eventstore.After(eventstore.Position(p))
 		if !before(f.at, at) {
 			return nil // nothing new
@@ -303,6 +316,7 @@ func (f *follower) event(ctx context.Context, r *streams.ReadResp_ReadEvent) err
 	if err != nil {
 		return err
 	}
+
 	at := eventstore.After(e.Position)
 	if !before(f.at, at) {
 		p, _ := f.at.Position()
@@ -311,6 +325,7 @@ func (f *follower) event(ctx context.Context, r *streams.ReadResp_ReadEvent) err
 	if f.finite && before(f.until, at) {
 		return errEnough
 	}
+
 	f.at, f.moved = at, true
 	if passes(f.filter, e.Stream) {
 		f.last = e
@@ -319,6 +334,7 @@ func (f *follower) event(ctx context.Context, r *streams.ReadResp_ReadEvent) err
 			return err
 		}
 	}
+
 	if f.finite && !before(f.at, f.until) {
 		return errEnough
 	}

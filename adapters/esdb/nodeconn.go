@@ -54,6 +54,7 @@ func (t *target) dial(name, addr string) (*nodeConn, error) {
 		}
 		return (&net.Dialer{Timeout: t.callTimeout}).DialContext(ctx, "tcp", addr)
 	}
+
 	opts := []grpc.DialOption{
 		grpc.WithTransportCredentials(t.transport),
 		grpc.WithContextDialer(once),
@@ -71,6 +72,7 @@ func (t *target) dial(name, addr string) (*nodeConn, error) {
 	if t.login != nil {
 		opts = append(opts, grpc.WithPerRPCCredentials(t.login))
 	}
+
 	conn, err := grpc.NewClient("passthrough:///"+name, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s", addr, err)
@@ -121,10 +123,12 @@ func (t *target) findLeader(ctx context.Context) (string, error) {
 	defer asking.Wait()
 	ctx, cancel := context.WithTimeoutCause(ctx, t.gossipTimeout, errTimeout)
 	defer cancel() // runs before asking.Wait, and ends the remaining calls
+
 	seeds, err := t.seedAddresses(ctx)
 	if err != nil {
 		return "", err
 	}
+
 	type answer struct {
 		leader string
 		err    error
@@ -136,6 +140,7 @@ func (t *target) findLeader(ctx context.Context) (string, error) {
 			answers <- answer{leader, err}
 		})
 	}
+
 	votes := make(map[string]int)
 	var errs []error
 	best := ""
@@ -145,6 +150,7 @@ func (t *target) findLeader(ctx context.Context) (string, error) {
 			errs = append(errs, a.err)
 			continue
 		}
+
 		votes[a.leader]++
 		if votes[a.leader] > votes[best] {
 			best = a.leader
@@ -153,6 +159,7 @@ func (t *target) findLeader(ctx context.Context) (string, error) {
 			break
 		}
 	}
+
 	if best == "" {
 		return "", fmt.Errorf("no node of %s names a leader: %w", t, joinErrors(errs...))
 	}

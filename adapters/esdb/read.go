@@ -44,6 +44,7 @@ func (c *client) pageOver(ctx context.Context, l *nodeConn, stream eventstore.St
 		// Larger numbers have special meanings.
 		RevisionOption: &streams.ReadReq_Options_StreamOptions_Revision{Revision: min(uint64(from), maxNumber-1)},
 	}}
+
 	p := page{}
 	next, bytes := from, 0
 	missing := false
@@ -60,6 +61,7 @@ func (c *client) pageOver(ctx context.Context, l *nodeConn, stream eventstore.St
 				),
 			}
 		}
+
 		next++
 		bytes += len(e.Data) + len(e.Metadata)
 		p.events = append(p.events, e)
@@ -73,6 +75,7 @@ func (c *client) pageOver(ctx context.Context, l *nodeConn, stream eventstore.St
 	case len(p.events) == 0 && from == 0:
 		return page{}, &eventstore.CorruptError{Stream: stream, Why: "all of its events were truncated"}
 	}
+
 	p.last = len(p.events) < n && bytes < pageBytes
 	return p, nil
 }
@@ -162,11 +165,13 @@ func (c *client) read(
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends a call that has more events
+
 	began := l.now()
 	call, err := l.streams.Read(ctx, &streams.ReadReq{Options: o})
 	if err != nil {
 		return c.failed(ctx, l, began, err, nil)
 	}
+
 	for events := 0; ; {
 		reply, err := call.Recv()
 		if errors.Is(err, io.EOF) {
@@ -175,6 +180,7 @@ func (c *client) read(
 		if err != nil {
 			return c.failed(ctx, l, began, err, call.Trailer())
 		}
+
 		l.sawMessage()
 		switch r := reply.GetContent().(type) {
 		case *streams.ReadResp_StreamNotFound_:

@@ -27,6 +27,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := &Store{client: newClient(t, o.Logger)}
 	s.log = s.client.log
 	c := s.client
@@ -35,6 +36,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		n.accept = c.accept
 		return n
 	}
+
 	c.accept = func(ctx context.Context, l *nodeConn) error {
 		if err := c.checkVersion(requireLeader(ctx), l); err != nil {
 			return err
@@ -53,6 +55,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		}
 		return nil
 	}
+
 	if _, err := c.acquire(ctx); err != nil {
 		c.close()
 		return nil, fmt.Errorf("open the ledger at %s: %w", t, err)
@@ -135,6 +138,7 @@ func (s *Store) ReadStream(
 				fail(err)
 				return
 			}
+
 			for _, e := range p.events {
 				if err := ctx.Err(); err != nil {
 					fail(err)
@@ -214,12 +218,14 @@ func (s *Store) repeat(ctx context.Context, do func(context.Context, *nodeConn) 
 	}
 	ctx, cancel := s.client.call(ctx)
 	defer cancel()
+
 	for failures := 1; ; failures++ {
 		if eventstore.FailsFast(ctx) {
 			if err := s.client.outage(); err != nil { //nolint:contextcheck // its attempt outlives this caller
 				return err
 			}
 		}
+
 		l, err := s.client.acquire(ctx)
 		if err == nil {
 			err = do(ctx, l)
@@ -227,6 +233,7 @@ func (s *Store) repeat(ctx context.Context, do func(context.Context, *nodeConn) 
 		if err == nil || permanent(err) {
 			return err
 		}
+
 		if s.client.wait(ctx, backoffAfter(failures)) != nil {
 			if e := contextError(ctx); e != nil && !errors.Is(e, errTimeout) {
 				return e

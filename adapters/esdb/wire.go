@@ -72,6 +72,7 @@ func recorded(r *streams.ReadResp_ReadEvent) (eventstore.Recorded, error) {
 	case r.GetLink() != nil:
 		return eventstore.Recorded{}, invalidReply("a resolved link, which was not asked for")
 	}
+
 	name := string(e.GetStreamIdentifier().GetStreamName())
 	if name == "" || !utf8.ValidString(name) {
 		return eventstore.Recorded{}, invalidReply("an event of stream %.60q", name)
@@ -79,6 +80,7 @@ func recorded(r *streams.ReadResp_ReadEvent) (eventstore.Recorded, error) {
 	bad := func(format string, args ...any) (eventstore.Recorded, error) {
 		return eventstore.Recorded{}, invalidReply("event %d of %.300s: "+format, append([]any{e.GetStreamRevision(), name}, args...)...)
 	}
+
 	id, ok := eventID(e.GetId())
 	if !ok {
 		return bad("it has no id")
@@ -87,6 +89,7 @@ func recorded(r *streams.ReadResp_ReadEvent) (eventstore.Recorded, error) {
 	if !ok || !utf8.ValidString(typ) {
 		return bad("it has no type")
 	}
+
 	ticks, err := strconv.ParseInt(e.GetMetadata()["created"], 10, 64)
 	if err != nil || ticks < 0 {
 		return bad("created is %.30q, want units of 100 ns since 1970", e.GetMetadata()["created"])
@@ -95,6 +98,7 @@ func recorded(r *streams.ReadResp_ReadEvent) (eventstore.Recorded, error) {
 	if p := e.GetCommitPosition(); p == 0 || p > maxNumber {
 		return bad("position %d", p)
 	}
+
 	return eventstore.Recorded{
 		Stream:     eventstore.StreamID(name),
 		Revision:   eventstore.Revision(e.GetStreamRevision()),
