@@ -70,10 +70,12 @@ func receiveAppend(in streams.Streams_AppendServer) (r appendRequest, err error)
 		case receiveErr != nil:
 			return r, receiveErr
 		}
+
 		message := req.GetProposedMessage()
 		if received += sizeOf(message); received > drainBytes {
 			return r, appendTooLarge(received)
 		}
+
 		switch {
 		case err != nil: // drain the rest
 		case n == 0:
@@ -89,6 +91,7 @@ func receiveAppend(in streams.Streams_AppendServer) (r appendRequest, err error)
 				err = fail(codes.InvalidArgument, "append: more than %d events", maxAppendEvents)
 				continue
 			}
+
 			content += len(e.Data) + len(e.Metadata)
 			types += 2 * len(e.Type)
 			if !tooLarge() {

@@ -40,6 +40,7 @@ func (w *writer) decide(
 	if err != nil {
 		return v, err
 	}
+
 	switch {
 	case s.tombstoned:
 		v.kind = verdictDeleted
@@ -74,6 +75,7 @@ func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v 
 		}
 		last = place
 	}
+
 	if len(events) == 0 {
 		return v, nil
 	}
@@ -81,6 +83,7 @@ func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v 
 	if err != nil || !ok {
 		return v, err
 	}
+
 	v.kind = verdictRepeated
 	v.revision = e.Revision
 	v.position = e.Position
@@ -99,6 +102,7 @@ func (w *writer) byRevision(
 	if tb := v.state.meta.truncateBefore; expected == expectNoStream && tb > 0 && !v.state.deleted() {
 		starts = append(starts, tb)
 	}
+
 	for _, from := range starts {
 		n, last, err := w.matching(ctx, stream, from, events)
 		switch {

@@ -38,6 +38,7 @@ func (l *ledger) before(ctx context.Context, before eventstore.Position, filter 
 			if before > width {
 				low = before - width
 			}
+
 			page, full, err := l.window(ctx, low, before, filter)
 			if err != nil {
 				yield(eventstore.Recorded{}, err)
@@ -48,6 +49,7 @@ func (l *ledger) before(ctx context.Context, before eventstore.Position, filter 
 					return
 				}
 			}
+
 			switch {
 			case full: // the window holds older events
 				width = max(64, before-page[0].Position)
@@ -138,6 +140,7 @@ func (l *ledger) state(ctx context.Context, stream eventstore.StreamID) (streamS
 		s.newest = head
 		s.tombstoned = isTombstone(head)
 	}
+
 	if parent, ok := owner(stream); ok {
 		// In a metadata stream, only the newest event is visible.
 		s.meta.maxCount = 1
@@ -148,6 +151,7 @@ func (l *ledger) state(ctx context.Context, stream eventstore.StreamID) (streamS
 	if s.tombstoned {
 		return s, nil
 	}
+
 	head, ok, err = l.head(ctx, metaOf(stream))
 	if err != nil || !ok {
 		return s, err
@@ -212,11 +216,13 @@ func (l *ledger) backwards(
 			}
 			to-- // below 0 it wraps around, which ends the loop
 		}
+
 		for size := uint64(16); from <= to && to != math.MaxUint64; size = min(2*size, backwardPage) {
 			low := from
 			if to-from >= size {
 				low = to - size + 1
 			}
+
 			var page []eventstore.Recorded
 			for e, err := range l.forwards(ctx, stream, low, to, since) {
 				if err != nil {
@@ -225,6 +231,7 @@ func (l *ledger) backwards(
 				}
 				page = append(page, e)
 			}
+
 			for i := len(page) - 1; i >= 0; i-- {
 				if !yield(page[i], nil) {
 					return

@@ -71,12 +71,14 @@ func (v *linkView) index(ctx context.Context, stream eventstore.StreamID) (linkI
 	if _, err := v.Store.Head(ctx, stream); !errors.Is(err, eventstore.ErrStreamNotFound) {
 		return linkIndex{}, err
 	}
+
 	select {
 	case v.lock <- struct{}{}:
 		defer func() { <-v.lock }()
 	case <-ctx.Done():
 		return linkIndex{}, ctx.Err()
 	}
+
 	// If the client leaves during a long build, the next call continues from here.
 	for e, err := range v.ReadAll(ctx, cursor(v.indexed), eventstore.Filter{}) {
 		if err != nil {
@@ -147,11 +149,13 @@ func (v *linkView) page(
 			}
 			links = append(links, link)
 		}
+
 		read++
 		if read == linkPage || len(links) == len(positions) {
 			break
 		}
 	}
+
 	if len(links) == 0 {
 		return nil, &eventstore.CorruptError{Stream: stream, Why: fmt.Sprintf("the event at position %d is missing", positions[0])}
 	}

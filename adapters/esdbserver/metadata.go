@@ -29,6 +29,7 @@ func parseMetadata(data []byte) streamMeta {
 	if err != nil {
 		return streamMeta{}
 	}
+
 	var m streamMeta
 	for _, f := range fields {
 		ok := true
@@ -95,6 +96,7 @@ func splitObject(data []byte) ([]field, error) {
 	if _, err := d.ReadToken(); err != nil {
 		return nil, err
 	}
+
 	var fields []field
 	for d.PeekKind() == '"' {
 		name, err := d.ReadToken()
@@ -109,6 +111,7 @@ func splitObject(data []byte) ([]field, error) {
 		f.value = value.Clone()
 		fields = append(fields, f)
 	}
+
 	if _, err := d.ReadToken(); err != nil {
 		return nil, err
 	}

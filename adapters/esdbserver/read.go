@@ -64,6 +64,7 @@ func (s *streamsService) readStream(ctx context.Context, r readRequest, out stre
 	case !state.exists():
 		return out.Send(notFound(r.stream))
 	}
+
 	first, last := state.first(), uint64(state.last)
 	since := state.since(s.ledger.now())
 	var events iter.Seq2[eventstore.Recorded, error]
@@ -79,6 +80,7 @@ func (s *streamsService) readStream(ctx context.Context, r readRequest, out stre
 	default: // r.from.number is 0 for atStart
 		events = s.ledger.forwards(ctx, r.stream, max(r.from.number, first), last, since)
 	}
+
 	if r.ends && !r.backwards {
 		events = withFirst(r, last, events, out)
 	}
@@ -156,6 +158,7 @@ func (s *streamsService) send(
 		if !r.filter.passes(e) {
 			continue
 		}
+
 		message, err := s.message(ctx, r, e)
 		if err == nil {
 			err = out.Send(message)
@@ -163,6 +166,7 @@ func (s *streamsService) send(
 		if err != nil {
 			return err
 		}
+
 		sent++
 		if sent == r.count {
 			break

@@ -57,6 +57,7 @@ func parseRead(req *streams.ReadReq) (r readRequest, err error) {
 	if r.uuids, err = parseUUIDOption(o.GetUuidOption()); err != nil {
 		return r, err
 	}
+
 	switch of := o.GetStreamOption().(type) {
 	case *streams.ReadReq_Options_Stream:
 		if r.stream, err = parseStream(of.Stream.GetStreamIdentifier()); err != nil {
@@ -72,6 +73,7 @@ func parseRead(req *streams.ReadReq) (r readRequest, err error) {
 	if err != nil {
 		return r, err
 	}
+
 	switch o.GetReadDirection() {
 	case streams.ReadReq_Options_Forwards:
 	case streams.ReadReq_Options_Backwards:
@@ -79,6 +81,7 @@ func parseRead(req *streams.ReadReq) (r readRequest, err error) {
 	default:
 		return r, fail(codes.InvalidArgument, "read: unknown direction %d", o.GetReadDirection())
 	}
+
 	switch n := o.GetCountOption().(type) {
 	case *streams.ReadReq_Options_Count:
 		r.count = n.Count
@@ -90,11 +93,13 @@ func parseRead(req *streams.ReadReq) (r readRequest, err error) {
 	default:
 		return r, fail(codes.InvalidArgument, "read: request a count or a subscription")
 	}
+
 	if f := o.GetFilter(); f != nil {
 		if r.filter, err = parseFilter(f); err != nil {
 			return r, err
 		}
 	}
+
 	switch {
 	case r.filter != nil && !r.all:
 		return r, fail(codes.InvalidArgument, "read: a filter needs $all, not a single stream")
@@ -103,6 +108,7 @@ func parseRead(req *streams.ReadReq) (r readRequest, err error) {
 	case r.subscribe && r.filter != nil && r.filter.every == 0:
 		return r, fail(codes.InvalidArgument, "read: the checkpoint interval multiplier must be above 0")
 	}
+
 	r.links = o.GetResolveLinks()
 	r.ends = o.GetControlOption().GetCompatibility() >= 1
 	return r, nil

@@ -72,12 +72,14 @@ func New(cfg Config) (*Server, error) {
 			return nil, fmt.Errorf("event store server: user %q: name or password is empty", name)
 		}
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
+
 	stopping, stop := context.WithCancel(context.Background())
 	s := &Server{stop: stop, writes: func() int64 { return 0 }}
 	auth := newAuthInterceptor(cfg.Users, cfg.Log)
@@ -99,6 +101,7 @@ func New(cfg Config) (*Server, error) {
 		options = append(options, grpc.Creds(credentials.NewTLS(cfg.TLS)))
 	}
 	s.grpc = grpc.NewServer(append(options, cfg.Options...)...)
+
 	view := newLinkView(cfg.Store)
 	service := &streamsService{ledger: &ledger{store: view, now: cfg.Clock}, view: view, stopping: stopping}
 	service.reads = newReadLimit(cfg)
@@ -109,6 +112,7 @@ func New(cfg Config) (*Server, error) {
 		service.writer = &writer{ledger: &ledger{store: cfg.Store, now: cfg.Clock}, store: cfg.Writer}
 		s.writes = service.writer.underWay.Load
 	}
+
 	streams.RegisterStreamsServer(s.grpc, service)
 	serverfeatures.RegisterServerFeaturesServer(s.grpc, &features{writable: cfg.Writer != nil})
 	gossip.RegisterGossipServer(s.grpc, &member{id: memberID(cfg.Store.LedgerID()), now: cfg.Clock})

@@ -52,6 +52,7 @@ func (v *subscription) run(ctx context.Context) error {
 	if err := confirm(v.out); err != nil {
 		return err
 	}
+
 	filter := eventstore.Filter{} // checkpoints count all events
 	if !v.all {
 		if !isLinkStream(v.stream) {
@@ -61,6 +62,7 @@ func (v *subscription) run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for n, err := range v.service.ledger.store.Subscribe(ctx, cursor(v.at), filter) {
 		switch {
 		case err != nil:
@@ -104,6 +106,7 @@ func (v *subscription) begin(ctx context.Context) error {
 		}
 		return err
 	}
+
 	state, err := l.state(ctx, v.stream)
 	switch {
 	case err != nil:
@@ -130,6 +133,7 @@ func (v *subscription) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if state.last >= 0 {
 		from := max(v.next, state.first())
 		for e, err := range l.forwards(ctx, v.stream, from, uint64(state.last), state.since(l.now())) {
@@ -142,6 +146,7 @@ func (v *subscription) catchUp(ctx context.Context) error {
 		}
 		v.next = max(v.next, uint64(state.last)+1) // skip hidden events
 	}
+
 	v.at = max(v.at, end)
 	return nil
 }
@@ -157,6 +162,7 @@ func (v *subscription) see(ctx context.Context, e eventstore.Recorded) error {
 		}
 		v.next = uint64(e.Revision) + 1
 	}
+
 	v.at = max(v.at, e.Position)
 	v.considered++
 	if v.filter.passes(e) {
@@ -168,6 +174,7 @@ func (v *subscription) see(ctx context.Context, e eventstore.Recorded) error {
 			return err
 		}
 	}
+
 	if !v.all && isTombstone(e) {
 		return streamDeleted(v.stream)
 	}
@@ -176,6 +183,7 @@ func (v *subscription) see(ctx context.Context, e eventstore.Recorded) error {
 			return err
 		}
 	}
+
 	if v.live && v.service.ledger.now().Sub(e.RecordedAt) > late {
 		v.live = false
 		m := &streams.ReadResp_FellBehind{}
@@ -184,6 +192,7 @@ func (v *subscription) see(ctx context.Context, e eventstore.Recorded) error {
 			return err
 		}
 	}
+
 	if !v.live {
 		if end, err := v.atEnd(ctx); err != nil || !end {
 			return err

@@ -63,10 +63,12 @@ func (w *writer) writeMetadata(
 	if !state.deleted() {
 		return w.put(ctx, stream, s.last, events)
 	}
+
 	newest := events[len(events)-1].Data
 	if m := parseMetadata(newest); m.deleted() {
 		return w.put(ctx, stream, s.last, events) // still deleted
 	}
+
 	from := uint64(state.last + 1)
 	data := withTruncateBefore(newest, from)
 	if parseMetadata(data).truncateBefore != from {
@@ -76,9 +78,11 @@ func (w *writer) writeMetadata(
 	if err != nil {
 		return eventstore.Appended{}, err
 	}
+
 	if _, err := w.put(ctx, stream, s.last, append(events[:len(events):len(events)], hiding)); err != nil {
 		return eventstore.Appended{}, err
 	}
+
 	last := eventstore.Revision(s.last + int64(len(events)))
 	e, ok, err := w.ledger.event(ctx, stream, last)
 	if err == nil && !ok {
@@ -219,6 +223,7 @@ func (l *locks) lock(ctx context.Context, stream eventstore.StreamID) (unlock fu
 	if parent, ok := owner(stream); ok {
 		stream = parent
 	}
+
 	l.mu.Lock()
 	if l.held == nil {
 		l.held = make(map[eventstore.StreamID]*streamLock)
@@ -231,6 +236,7 @@ func (l *locks) lock(ctx context.Context, stream eventstore.StreamID) (unlock fu
 	}
 	s.want++
 	l.mu.Unlock()
+
 	forget := func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -239,6 +245,7 @@ func (l *locks) lock(ctx context.Context, stream eventstore.StreamID) (unlock fu
 			delete(l.held, stream)
 		}
 	}
+
 	select {
 	case <-s.free:
 		return func() { s.free <- struct{}{}; forget() }, nil

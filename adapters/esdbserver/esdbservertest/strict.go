@@ -100,6 +100,7 @@ func (c *call) SendMsg(m any) error {
 		held := c.checkpoint
 		c.checkpoint = nil
 		c.live = c.live || m.GetCaughtUp() != nil
+
 		if held != nil && m.GetCaughtUp() == nil {
 			if err := c.ServerStream.SendMsg(held); err != nil {
 				return err
@@ -128,6 +129,7 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 		stream = "$all"
 	}
 	fromEnd := o.GetStream().GetEnd() != nil || o.GetStream().GetRevision() == math.MaxUint64
+
 	switch {
 	case o.GetFilterOption() == nil:
 		return status.Error(codes.InvalidArgument, "neither filter nor no_filter is set")
@@ -138,9 +140,11 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 	case fromEnd && !subscribes && !backwards:
 		return status.Error(codes.Unknown, "a stream can't be read forwards from its end")
 	}
+
 	if err := c.authorize(stream); err != nil {
 		return err
 	}
+
 	p := o.GetAll().GetPosition().GetCommitPosition()
 	if p == 0 || p > math.MaxInt64 {
 		return nil
@@ -152,6 +156,7 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 	case !subscribes:
 		return status.Error(codes.Unknown, "Unexpected ReadAllResult: InvalidPosition")
 	}
+
 	if err := c.ServerStream.SendMsg(&streams.ReadResp{Content: &streams.ReadResp_Confirmation{
 		Confirmation: &streams.ReadResp_SubscriptionConfirmation{SubscriptionId: uuid.NewString()},
 	}}); err != nil {
@@ -166,6 +171,7 @@ func (c *call) authorize(stream eventstore.StreamID) error {
 	if !slices.Contains(c.ordinary, user) || !strings.HasPrefix(strings.TrimPrefix(string(stream), "$$"), "$") {
 		return nil
 	}
+
 	hasLinks := strings.HasPrefix(string(stream), "$ce-") || strings.HasPrefix(string(stream), "$et-")
 	if hasLinks && c.projections && c.reads {
 		return nil
@@ -175,6 +181,7 @@ func (c *call) authorize(stream eventstore.StreamID) error {
 			return nil
 		}
 	}
+
 	if stream == "$all" && c.reads {
 		var list struct {
 			ACL struct {
