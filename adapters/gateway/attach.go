@@ -47,6 +47,7 @@ func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.
 	if !mayBeBorrowed || a.Volume == "" || a.To == 0 {
 		return false
 	}
+
 	who, ok := g.identify(w, r, c)
 	if !ok {
 		return true
@@ -55,6 +56,7 @@ func (g *Gateway) refuseBorrowed(w http.ResponseWriter, r *http.Request, c call.
 		replyNotDone(w, c, "writ can't check whose disk "+a.Param+" is", err)
 		return true
 	}
+
 	hidden := removedBy(all, who)
 	for vmid, guest := range all {
 		if vmid == a.To || (hidden[vmid] && !fromBrowser(r)) {
@@ -85,17 +87,19 @@ func (g *Gateway) isBorrowedBy(ctx context.Context, a call.Attachment, guest *bi
 	return g.leadsToDisk(ctx, a, node, disks)
 }
 
-// refuseDiskOf refuses an attachment if a guest waits, and the disk is its own. It reports whether it has answered.
+// refuseDiskOf refuses an attachment if the disk belongs to a waiting guest. It reports whether it has answered.
 func (g *Gateway) refuseDiskOf(w http.ResponseWriter, r *http.Request, c call.Call, a call.Attachment, owner int) bool {
 	if _, ok := g.identify(w, r, c); !ok {
 		return true
 	}
+
 	isCertain := a.Owner == owner
 	a.Owner = owner
 	if err := g.mayAttach(r, a); err != nil {
 		refuseCaller(w, c, err)
 		return true
 	}
+
 	waiting, err := g.cfg.Orders.Waiting(r.Context(), owner)
 	if err != nil {
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
@@ -104,6 +108,7 @@ func (g *Gateway) refuseDiskOf(w http.ResponseWriter, r *http.Request, c call.Ca
 	if waiting == nil {
 		return false
 	}
+
 	if !isCertain {
 		if isCertain, err = g.leadsToDiskOf(r.Context(), a, waiting); err != nil {
 			replyNotDone(w, c, "writ can't check whose disk "+a.Param+" is", err)
@@ -119,11 +124,12 @@ func (g *Gateway) refuseDiskOf(w http.ResponseWriter, r *http.Request, c call.Ca
 // numberInPath matches the VMID in any path to a disk. The device mapper doubles the dashes.
 var numberInPath = regexp.MustCompile(`(?:vm|base|subvol|basevol)-+([0-9]{3,9})-|/images/([0-9]{3,9})/`)
 
-// possibleOwners returns the guests whose disk an attachment may be. It asks the host nothing.
+// possibleOwners returns the guests whose disk an attachment may be. It doesn't contact the host.
 func (g *Gateway) possibleOwners(ctx context.Context, a call.Attachment) (vmids []int) {
 	if a.Owner != 0 {
 		return []int{a.Owner}
 	}
+
 	spelling := a.Volume
 	if strings.HasPrefix(spelling, "/") {
 		spelling = path.Clean(spelling)
@@ -132,6 +138,7 @@ func (g *Gateway) possibleOwners(ctx context.Context, a call.Attachment) (vmids 
 			vmids = append(vmids, vmid)
 		}
 	}
+
 	// Storage plugins of other vendors don't name volumes after their guests.
 	mayBeNamed := func(d bin.Disk) bool {
 		_, name, _ := strings.Cut(d.ID, ":")
@@ -142,6 +149,7 @@ func (g *Gateway) possibleOwners(ctx context.Context, a call.Attachment) (vmids 
 			vmids = append(vmids, vmid)
 		}
 	}
+
 	slices.Sort(vmids)
 	return slices.Compact(vmids)
 }

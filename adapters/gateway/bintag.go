@@ -23,7 +23,7 @@ var lenient = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.Allo
 // tagged reports whether browsers see the tag on a guest.
 func tagged(x *bin.Guest) bool { return x != nil && x.Removed() }
 
-// showTags answers the reads from which the host's page takes tags. It reports whether it has answered.
+// showTags answers the reads that supply the host's page with tags. It reports whether it has answered.
 func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
 	one = one && strings.HasSuffix(c.Path, "/status/current")
@@ -31,6 +31,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 	if !hasTags || !fromBrowser(r) || c.Format == call.Foreign {
 		return false
 	}
+
 	all := g.recycled(r.Context())
 	if len(all) == 0 {
 		return false
@@ -38,6 +39,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 	if one && !tagged(all[at.Guest.VMID]) {
 		return false
 	}
+
 	a := g.readHost(r.Clone(r.Context()))
 	var answer struct {
 		Data jsontext.Value `json:"data"`
@@ -51,11 +53,13 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 		g.passRefusal(w, r, a)
 		return true
 	}
+
 	g.noteShown(r, guestParser(c), a)
 	if one {
 		ReplyData(w, c.Format, withTag(answer.Data))
 		return true
 	}
+
 	for i, text := range list {
 		var guest row
 		_ = json.Unmarshal(text, &guest, lenient) // other rows have no VMID

@@ -20,6 +20,7 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 	if !ok {
 		return false
 	}
+
 	all, err := g.readBin(r.Context())
 	if isBuilding(err) { // during an outage the call passes, because it may start the ledger's database
 		if _, ok := g.identify(w, r, c); ok {
@@ -27,10 +28,12 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 		}
 		return true
 	}
+
 	inBin := func(vmid int) bool { return all[vmid] != nil && isRemoved(all[vmid]) }
 	if len(all) == 0 || (len(start.Listed) > 0 && !slices.ContainsFunc(start.Listed, inBin)) {
 		return false
 	}
+
 	if err := g.cfg.Callers.mayOnEach(r.Context(), r, numbersIn(c, "vms"), "VM.PowerMgmt"); err != nil {
 		refuseCaller(w, c, err)
 		return true
@@ -39,6 +42,7 @@ func (g *Gateway) startOutsideBin(w http.ResponseWriter, r *http.Request, c call
 		g.refuse(w, r, c, call.Verdict{Why: start.Refusal})
 		return true
 	}
+
 	chosen, err := g.guestsToStart(r.Context(), start)
 	if err != nil {
 		replyNotDone(w, c, "writ can't see which guests this call starts", err)

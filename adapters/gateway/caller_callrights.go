@@ -14,6 +14,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	guests := func(privilege string) (needs []need) {
 		for _, vmid := range append(c.OtherGuests(), in.Target.Owner()) {
 			if vmid != 0 {
@@ -22,6 +23,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 		}
 		return needs
 	}
+
 	switch {
 	case c.IsJob(), c.Topic == class.VMIDReuse, c.Topic == class.CephCopies, c.Path == class.MaintenancePath:
 		return []need{needAny("/", "Sys.Modify")}, nil

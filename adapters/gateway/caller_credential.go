@@ -46,6 +46,7 @@ func readCredential(h http.Header) (credential, error) {
 		}
 		return credential{AuthID: m[1], ticket: text, csrf: h.Get("CSRFPreventionToken")}, nil
 	}
+
 	text, err := singleMatch(tokenPart, h.Values("Authorization"))
 	switch {
 	case err != nil:
@@ -53,6 +54,7 @@ func readCredential(h http.Header) (credential, error) {
 	case text == "":
 		return credential{}, noTicket
 	}
+
 	m := tokenForm.FindStringSubmatch(text)
 	if m == nil {
 		return credential{}, notAccepted

@@ -46,6 +46,7 @@ func (a answer) String() string { return strconv.Itoa(a.status) + " " + a.reason
 func (c *Callers) sendAs(ctx context.Context, as credential, method, path string) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
+
 	u := *c.host
 	u.Path, u.RawQuery, _ = strings.Cut(apiRoot+path, "?")
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), nil)
@@ -53,6 +54,7 @@ func (c *Callers) sendAs(ctx context.Context, as credential, method, path string
 		return answer{}, fmt.Errorf("ask the host: %w", err)
 	}
 	as.put(req.Header)
+
 	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return answer{}, fmt.Errorf("can't authenticate the client with the host: %w", err)
@@ -62,6 +64,7 @@ func (c *Callers) sendAs(ctx context.Context, as credential, method, path string
 	if err != nil {
 		return answer{}, fmt.Errorf("can't authenticate the client with the host: %w", err)
 	}
+
 	_, reason, _ := strings.Cut(resp.Status, " ")
 	if resp.StatusCode == http.StatusUnauthorized {
 		return answer{}, &Refusal{Status: resp.StatusCode, Text: reason}

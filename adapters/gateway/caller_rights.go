@@ -51,10 +51,12 @@ func needsOf(c call.Call, in op.Intent) ([]need, error) {
 	if in.About().CarriesCall {
 		return callNeeds(in)
 	}
+
 	part := strings.Split(strings.TrimPrefix(c.Path, "/"), "/")
 	if len(part) < 3 || part[0] != "nodes" {
 		return nil, errUnknownNeeds
 	}
+
 	namesVolume := len(part) > 5 && part[4] == "content"
 	switch kind := part[2]; {
 	case kind == "qemu" || kind == "lxc":

@@ -54,6 +54,7 @@ func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) 
 	defer cancel()
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+
 	u := *s.callers.host
 	u.Path = apiRoot + r.Path
 	body := ""
@@ -62,6 +63,7 @@ func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) 
 	} else {
 		u.RawQuery = r.Query
 	}
+
 	req, err := http.NewRequestWithContext(ctx, r.Method, u.String(), strings.NewReader(body))
 	if err != nil {
 		return SessionResponse{}, fmt.Errorf("%w: %v", errNotSent, err)
@@ -71,6 +73,7 @@ func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) 
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	s.as.put(req.Header)
+
 	resp, err := s.callers.transport.RoundTrip(req)
 	if err != nil && !connected.Load() {
 		return SessionResponse{}, fmt.Errorf("%w: %v", errNotSent, err)
@@ -82,6 +85,7 @@ func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) 
 	if err != nil {
 		return SessionResponse{}, fmt.Errorf("the host's answer broke off: %w", err)
 	}
+
 	a := SessionResponse{Status: resp.StatusCode}
 	_, a.Reason, _ = strings.Cut(resp.Status, " ")
 	a.FromAPI = json.Unmarshal(text, &a) == nil && a.Data != nil

@@ -26,11 +26,13 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	if !ok {
 		return
 	}
+
 	about := v.PassesIf[0] // all are about the same guest
 	if about.Fact == orders.RemovedSeed && len(removedBy(g.recycled(r.Context()), who)) == 0 {
 		g.order(w, r, c, v) // without reading every guest of the cluster first
 		return
 	}
+
 	g.awaitNewGuest(r.Context(), about.Guest.VMID)
 	l, why, err := g.cfg.Harmless.FindObstacle(r.Context(), who.Client, v.PassesIf)
 	var later *orders.UnavailableError
@@ -61,6 +63,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.refuse(w, r, c, v)
 		return
 	}
+
 	g.cfg.Log.Info("a call passes because its conditions are met", "client", who.Client, "method", c.Method, "path", c.Path)
 	// The host refuses the call if the configuration has changed since it was read: people may have protected the guest,
 	// or attached the disk.
@@ -68,6 +71,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		ReplyError(w, c.Format, http.StatusInternalServerError, checksumMismatch, nil)
 		return
 	}
+
 	switch {
 	case !l.Removes():
 		g.forwardWrite(w, r, c, v, nil)
@@ -76,6 +80,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.forwardRemoval(w, r, c, v, l)
 		return
 	}
+
 	guest := op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}
 	destroy := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: l.Seen.Node, Guest: &guest}}
 	ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())

@@ -15,11 +15,13 @@ func (g *Gateway) detachFromBin(w http.ResponseWriter, r *http.Request, c call.C
 	if !one || len(drives) == 0 || g.cfg.Detach == nil || g.recycledGuest(r.Context(), at.Guest.VMID) == nil {
 		return false
 	}
+
 	who, err := g.mayKeep(r, at, "VM.Config.Disk")
 	if err != nil {
 		refuseCaller(w, c, err)
 		return true
 	}
+
 	sent, err := g.cfg.Detach(r.Context(), keeper.Detach{
 		Target: at, Drives: drives, Digest: c.Params.Get("digest"), By: who.Client,
 		Send: func(digest string, answered func(inTask bool)) {

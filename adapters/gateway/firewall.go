@@ -21,9 +21,11 @@ func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.C
 	if node == "" || len(ports) == 0 || !mayClosePorts(c, node) {
 		return false
 	}
+
 	if _, ok := g.identify(w, r, c); !ok {
 		return true
 	}
+
 	var closed []int
 	session, err := g.cfg.Callers.SessionOf(r)
 	if err == nil {

@@ -105,6 +105,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
 	c, err := call.Read(r, body)
 	w = g.recordingRefusals(w, r, c)
 	if err != nil {
@@ -114,12 +115,14 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if c.Reads() { // people need the host's page to stop a guest, even while the ledger's database is down
 		r = r.WithContext(eventstore.FailFast(r.Context())) //nolint:contextcheck // it inherits the request's context
 	}
+
 	if g.refuseLongList(w, r, c) {
 		return
 	}
 	if g.refuseClone(w, r, c) || g.hideRemoved(w, r, c) || g.refuseAttachment(w, r, c) {
 		return
 	}
+
 	if c.Reads() {
 		g.forwardRead(w, r, c) //nolint:contextcheck // it is in the request
 		return
@@ -128,12 +131,14 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.stopTask(w, r, c, t)
 		return
 	}
+
 	saveOwnNotes(r, c)
 	stripBinTag(r, c)
 	g.sendViewerToNode(r, c)
 	if g.keep(w, r, c) || g.refuseLockout(w, r, c) {
 		return
 	}
+
 	switch v, judged := g.judge(w, r, c); {
 	case !judged:
 	case len(v.PassesIf) > 0:
@@ -215,6 +220,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		refuseCaller(w, c, err)
 		return
 	}
+
 	if guest := v.Intent.Target.Guest; guest != nil {
 		g.awaitNewGuest(r.Context(), guest.VMID)
 	}
@@ -225,10 +231,12 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	if g.passPower(w, r, c, who, v.Intent) {
 		return
 	}
+
 	// Some tools have a timeout of 5 s, and reading a guest may take longer. So the order is prepared even if the
 	// client disconnects, and its next try finds it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
+
 	var onRecord atomic.Bool
 	by, record := g.callerFor(r, who), g.refusalRecorder(r, c, who, http.StatusBadRequest)
 	by.OnRefusal = func(why string) {
@@ -236,10 +244,12 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		record(why)
 	}
 	by.PassStop = g.stopperFor(r, who)
+
 	t, err := g.cfg.Orders.Order(ctx, by, v.Intent)
 	if onRecord.Load() {
 		w = withoutRefusalHook(w)
 	}
+
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:
@@ -285,12 +295,14 @@ func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error
 		}
 		in.Target = at
 	}
+
 	if in.Class != op.RestoreOverwrite || in.Params.Storage != "" {
 		return g.cfg.Callers.May(r.Context(), r, c, *in)
 	}
 	if err := g.cfg.Callers.meets(r.Context(), r, archiveNeeds(*in)...); err != nil {
 		return err
 	}
+
 	storages, lacking, err := g.cfg.ArchiveStorages(r.Context(), in.Target.Node, in.Params.Archive)
 	if err != nil {
 		g.cfg.Log.Warn("the storages in a backup can't be read", "archive", in.Params.Archive, "err", err)
@@ -306,6 +318,7 @@ func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error
 			"choose a storage for the restore: disks in the backup were on %s, which node %s doesn't have any more",
 			strings.Join(lacking, ", "), in.Target.Node)}
 	}
+
 	for _, storage := range storages {
 		there := in.Clone()
 		there.Params.Storage = storage

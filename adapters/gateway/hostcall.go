@@ -27,6 +27,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	if g.answerShell(w, r, c, who, in) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), callTime) // as for an order
 	defer cancel()
 	session, err := g.cfg.Callers.SessionOf(r)
@@ -34,6 +35,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		refuseCaller(w, c, err)
 		return
 	}
+
 	lent := &lentCredential{session: session, params: in.Params, started: cancel}
 	defer lent.end()
 	old, digest, err := lent.Look(ctx)
@@ -45,16 +47,18 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		ReplyError(w, c.Format, http.StatusInternalServerError, checksumMismatch, nil)
 		return
 	case in.Target.Volume != "" && old == unprotected:
-		// There is nothing to change. Forwarded, the call could remove a protection that is being set right now.
+		// There is nothing to change. If the call were forwarded, it could remove a protection that is being set right now.
 		ReplyData(w, c.Format, nil)
 		return
 	}
+
 	in.Params.Old, in.Params.Caller = old, who.AuthID
 	n, err := g.cfg.Orders.SubmitCall(ctx, g.callerFor(r, who), in, lent)
 	if err == nil {
 		err = g.cfg.Orders.AwaitCall(ctx, n)
 	}
 	a := lent.end()
+
 	_, waits := errors.AsType[*orders.WaitsError](err)
 	_, no := errors.AsType[*orders.RefusedError](err)
 	switch {

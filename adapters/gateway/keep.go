@@ -25,10 +25,12 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	if !one || !keeps {
 		return false
 	}
+
 	x := g.recycledGuest(r.Context(), at.Guest.VMID)
 	if x == nil || x.MarkedAt.IsZero() || *x.Order.Target.Guest != *at.Guest {
 		return false
 	}
+
 	if starts {
 		// Whatever goes wrong here, the host gets the call: people may need the guest urgently, and a start keeps it, too.
 		if who, err := g.mayKeep(r, at, "VM.PowerMgmt"); err == nil && isPerson(r, who) {
@@ -36,6 +38,7 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 		}
 		return false
 	}
+
 	who, err := g.mayKeep(r, at, "VM.Config.Options")
 	if err != nil {
 		refuseCaller(w, c, err)
@@ -48,6 +51,7 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 		})
 		return true
 	}
+
 	// The keep removes the protection, unless that is a fence. So the host doesn't get this call.
 	protected, err := g.keepFor(r.Context(), who, at, "unticked Protection")
 	switch _, final := errors.AsType[*orders.RefusedError](err); {

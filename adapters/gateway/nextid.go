@@ -54,6 +54,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 		g.passRefusal(w, r, first)
 		return
 	}
+
 	var highest, asked, usedBefore int
 	for ; asked < mostTried && usedBefore < mostUsedBefore; vmid++ {
 		had, err := g.wasUsed(r.Context(), vmid)
@@ -70,11 +71,13 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 			}
 			continue
 		}
+
 		allowed, refusal := g.checkVMID(r, vmid)
 		if allowed && g.reserved.reserve(vmid, g.cfg.Now()) {
 			ReplyData(w, c.Format, strconv.Itoa(vmid))
 			return
 		}
+
 		// The host only gives these reasons with next-id's enforce (pve-manager API2/Cluster.pm#nextid).
 		if strings.Contains(refusal, "is not below the upper boundary") {
 			break
@@ -85,6 +88,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 			asked++
 		}
 	}
+
 	ReplyError(w, c.Format, http.StatusBadRequest,
 		"every free number was used by an earlier guest: "+
 			"choose one yourself, or raise the upper limit of next-id in the datacenter's options", nil)

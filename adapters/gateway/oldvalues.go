@@ -58,6 +58,7 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 			return "", err
 		}
 	}
+
 	for name, value := range now {
 		if call.MayBeSigned(name) && name != "next-run" && c.Named[name] == "" {
 			c.Old.Set(name, value)
@@ -66,7 +67,8 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 	if !c.IsJob() {
 		return now["digest"], nil
 	}
-	// A job without its own retention uses that of its storage. Reading that takes a right which editing a job doesn't.
+
+	// A job without its own retention uses that of its storage. Reading the storage needs a right that editing a job doesn't need.
 	storage, err := readSettings(ctx, s, "/storage/"+c.Storage())
 	if no, ok := errors.AsType[*Refusal](err); ok && no.Status == http.StatusForbidden {
 		return "", nil
@@ -103,16 +105,19 @@ func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest stri
 	if err != nil {
 		return "", err
 	}
+
 	disk := c.Form.Get("disk") + c.Form.Get("volume")
 	if !diskName.MatchString(disk) || from[disk] == "" {
 		return "", &Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("the guest has no disk %.32q", disk)}
 	}
+
 	identity := []string{to["vmgenid"]}
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		if m := identityIn.FindStringSubmatch(to[name]); m != nil && (name == "smbios1" || networkIn.MatchString(name)) {
 			identity = append(identity, m[1])
 		}
 	}
+
 	// The text must not change, and an older guest can gain a uid at any time. A container with a creation time has had its uid
 	// from the start. A machine has its UUID and generation id instead.
 	isContainer := to["rootfs"] != ""
@@ -120,6 +125,7 @@ func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest stri
 		uid, rtime := registrationIn(to["meta"])
 		identity = append(identity, fmt.Sprintf("uid=%s rtime=%d", uid, rtime))
 	}
+
 	c.Old.Set(disk, from[disk])
 	c.Old.Set("target-name", to["name"]+to["hostname"])
 	c.Old.Set("target-identity", strings.TrimSpace(strings.Join(identity, " ")))

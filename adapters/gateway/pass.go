@@ -36,6 +36,7 @@ func (g *Gateway) forwardRead(w http.ResponseWriter, r *http.Request, c call.Cal
 		g.nextID(w, r, c)
 		return
 	}
+
 	if upid, ok := statusOf(c); ok && g.cfg.TaskWatcher.Follows(upid) {
 		g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
 			if bytes.Contains(a.Body, []byte(`"stopped"`)) {
@@ -46,6 +47,7 @@ func (g *Gateway) forwardRead(w http.ResponseWriter, r *http.Request, c call.Cal
 		})
 		return
 	}
+
 	if g.showTags(w, r, c) {
 		return
 	}
@@ -53,6 +55,7 @@ func (g *Gateway) forwardRead(w http.ResponseWriter, r *http.Request, c call.Cal
 		g.showNotes(w, r, c, texts)
 		return
 	}
+
 	shown := guestParser(c)
 	if shown == nil {
 		g.cfg.Relay.Pass(w, r, nil)
@@ -84,10 +87,12 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 	if !g.disownAttached(w, r, c) {
 		return
 	}
+
 	if v.Adds != "" {
 		c.Dropped = v.Drops(c)
 		setParam(r, c, v.Adds)
 	}
+
 	at, changes := changedBy(c)
 	if at.Guest != nil && c.Params.Get("protection") == "1" {
 		then = g.thenRecordProtection(r, c, at, then)
@@ -98,6 +103,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 	if guest, one := guestIn(c); one && c.MovesDisk() {
 		then = g.thenRecordMove(r, guest, c.Params.Get("storage"), then)
 	}
+
 	if guest, one := guestIn(c); one && strings.HasSuffix(v.Row.Path, "{vmid}/snapshot") {
 		g.forwardSnapshot(w, r, c, guest, then)
 		return
@@ -106,10 +112,12 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		g.pass(w, r, c, then)
 		return
 	}
+
 	who, ok := g.identify(w, r, c)
 	if !ok {
 		return
 	}
+
 	if changes {
 		if g.refuseNewIdentity(w, r, c, *at.Guest) || !g.carryKeep(w, r, c, at) {
 			return
@@ -123,6 +131,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		g.forwardIdentityChange(w, r, c, changed, then) //nolint:contextcheck // it is in the request
 		return
 	}
+
 	making := op.Target{Node: v.Makes.Node, Guest: &v.Makes.Guest}
 	if !g.freeNumber(w, r, c, who, making.Guest.VMID) {
 		return
@@ -131,6 +140,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		replyNotDone(w, c, "earlier requests for a guest with this number can't be withdrawn", err)
 		return
 	}
+
 	g.pass(w, r, c, func(a HostAnswer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
 		switch upid := taskOf(a); {
 		case a.Status == http.StatusOK && upid != "":
@@ -227,6 +237,7 @@ func (g *Gateway) forwardSnapshot(w http.ResponseWriter, r *http.Request, c call
 	if !ok {
 		return
 	}
+
 	ctx, name := r.Context(), c.Params.Get("snapname")
 	brief, cancel := context.WithTimeout(ctx, g.recordTime())
 	defer cancel()
@@ -235,6 +246,7 @@ func (g *Gateway) forwardSnapshot(w http.ResponseWriter, r *http.Request, c call
 		g.refuse(w, r, c, call.Verdict{Why: why.String()})
 		return
 	}
+
 	g.pass(w, r, c, func(a HostAnswer) {
 		if upid := taskOf(a); upid != "" {
 			brief, cancel := context.WithTimeout(ctx, g.recordTime())

@@ -43,11 +43,13 @@ func (g *Gateway) stopperFor(r *http.Request, who Caller) func(op.Intent) (bool,
 	return func(in op.Intent) (bool, error) { //nolint:contextcheck // later carries the context
 		ctx, cancel := context.WithTimeout(later.Context(), orderTime/2)
 		defer cancel()
+
 		guest := in.Target.Guest
 		path := fmt.Sprintf("/nodes/%s/%s/%d/status/stop", in.Target.Node, guest.Type, guest.VMID)
 		stop, c := later.Clone(ctx), call.Call{Method: http.MethodPost, Path: path, Format: call.JSON, Params: call.Params{}}
 		stop.Method, stop.URL.Path, stop.URL.RawPath = c.Method, "/api2/json"+path, ""
 		setForm(stop, c)
+
 		err := g.checkRights(stop, c, &in)
 		if no, ok := errors.AsType[*Refusal](err); ok {
 			return false, &orders.RefusedError{Why: "force: the container has to be stopped first: " + no.Text}
@@ -57,6 +59,7 @@ func (g *Gateway) stopperFor(r *http.Request, who Caller) func(op.Intent) (bool,
 		if passes, err := g.needsNoApproval(ctx, stop, who, in); err != nil || !passes {
 			return false, err
 		}
+
 		a := HostAnswer{Reason: "no answer from Proxmox VE"}
 		g.pass(&discardedResponse{header: make(http.Header)}, stop, c, func(got HostAnswer) { a = got })
 		if exit := g.awaitExit(stop, in.Target.Node, a); !host.Succeeded(exit) { // the stop is never sent again

@@ -22,6 +22,7 @@ func withForwarded(r *http.Request, proxies []netip.Prefix) *http.Request {
 	if len(hops) == 0 {
 		return r
 	}
+
 	var own netip.Addr // a proxy on this machine connects from the address that it connects to
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 		own = parseAddress(local.String())
@@ -33,6 +34,7 @@ func withForwarded(r *http.Request, proxies []netip.Prefix) *http.Request {
 		isLocal := a.IsLoopback() || a == own
 		return isLocal || slices.ContainsFunc(proxies, func(p netip.Prefix) bool { return p.Contains(a) })
 	}
+
 	// Each proxy appends the address that it sees. Everything before the last untrusted one is the client's own text.
 	var client netip.Addr
 	from := parseAddress(r.RemoteAddr)
@@ -44,6 +46,7 @@ func withForwarded(r *http.Request, proxies []netip.Prefix) *http.Request {
 			client = from
 		}
 	}
+
 	if !client.IsValid() {
 		return r
 	}

@@ -21,6 +21,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	if !ok {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	all, err := g.pruneIntents(ctx, r, c, v.Intent.Target.Node)
@@ -41,6 +42,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.pass(w, r, c, nil)
 		return
 	}
+
 	by := g.callerWithSharedTask(r, c, who)
 	upids, reasons := make([]string, len(all)), make([]string, len(all))
 	slots := make(chan struct{}, guestsAtOnce)
@@ -57,6 +59,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		})
 	}
 	orders.Wait()
+
 	if reasons = slices.DeleteFunc(reasons, func(s string) bool { return s == "" }); len(reasons) > 0 {
 		// Don't return a task for the other backups: it would end with OK, although these aren't deleted.
 		why := fmt.Sprintf("%d of %d backups can't be deleted: %s", len(reasons), len(all), reasons[0])
@@ -68,6 +71,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.refuse(w, r, c, call.Verdict{Why: why})
 		return
 	}
+
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
@@ -77,6 +81,7 @@ func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call
 	if err != nil {
 		return nil, err
 	}
+
 	var preview []struct {
 		VolID string `json:"volid"`
 		Mark  string `json:"mark"`
@@ -84,6 +89,7 @@ func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call
 	if err := session.Read(ctx, c.Path, url.Values(c.Params).Encode(), &preview); err != nil {
 		return nil, err
 	}
+
 	var all []op.Intent
 	allowed := make(map[int]bool) // by owner
 	for _, backup := range preview {
@@ -94,6 +100,7 @@ func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call
 		if err := in.Check(); err != nil {
 			return nil, &Refusal{Status: http.StatusBadRequest, Text: err.Error()}
 		}
+
 		if owner := in.Target.Owner(); !allowed[owner] {
 			one := call.Call{Method: http.MethodDelete, Path: strings.TrimSuffix(c.Path, "prunebackups") + "content/" + backup.VolID}
 			if err := g.cfg.Callers.May(ctx, r, one, in); err != nil {

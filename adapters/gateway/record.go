@@ -30,6 +30,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 		g.signIn(w, r, c, then)
 		return
 	}
+
 	// The host refuses unauthenticated callers anyway. Only a few of them are recorded, as refusals.
 	who, err := g.cfg.Callers.Recognize(r.Context(), r)
 	if errors.As(err, new(*Refusal)) {
@@ -39,6 +40,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 		replyBare(w, Unreachable, err.Error())
 		return
 	}
+
 	if call.Uploads(r) {
 		c = readForm(r, c)
 	}
@@ -46,11 +48,13 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	if c.ChangesSettings() {
 		old = g.settings(r, c)
 	}
+
 	ended, err := g.cfg.Record.Begin(r.Context(), callRecord(r, c, who, old))
 	if err != nil {
 		replyNotDone(w, c, "writ can't record this change", err)
 		return
 	}
+
 	var result change.Result // without a status: if the client disconnects, the host may still carry out the call
 	defer func() { ended(result) }()
 	result.Status = g.passExplained(w, r, func(a HostAnswer) {
@@ -118,6 +122,7 @@ func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string,
 	read := asRead(r)
 	read.URL.RawPath = ""
 	read.URL.Path, read.URL.RawQuery, _ = strings.Cut("/api2/json"+path, "?")
+
 	var answer struct {
 		Data map[string]any `json:"data"`
 	}
@@ -130,6 +135,7 @@ func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string,
 	case json.Unmarshal(a.Body, &answer) != nil || answer.Data == nil:
 		return nil, errors.New("the host's answer has no settings")
 	}
+
 	old := make(map[string]string, len(answer.Data))
 	for name, value := range answer.Data {
 		switch value := value.(type) {

@@ -100,6 +100,7 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 	if !aboutGuests || fromBrowser(r) {
 		return false
 	}
+
 	var all map[int]*bin.Guest
 	if list {
 		all = g.recycled(r.Context())
@@ -109,6 +110,7 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 	if len(all) == 0 {
 		return false
 	}
+
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return false // the host answers
@@ -129,13 +131,14 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 
 // refuseClone refuses to clone a guest in the recycle bin. It reports whether it has answered.
 //
-// While the ledger is unavailable, it goes by the guests that it knew last, so that other guests can still be cloned. A clone that
+// While the ledger is unavailable, it uses the last known list of guests, so that other guests can still be cloned. A clone that
 // slips through loses no data: it inherits the marks, and a linked clone keeps its template from being destroyed.
 func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
 	if !one || c.Reads() || !strings.HasSuffix(c.Path, "/clone") {
 		return false
 	}
+
 	x := g.recycledGuest(r.Context(), at.Guest.VMID)
 	if x == nil {
 		return false
@@ -144,10 +147,12 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 	if neverMarked {
 		return false
 	}
+
 	if err := g.cfg.Callers.MayOnGuest(r.Context(), r, at.Guest.VMID, "VM.Clone"); err != nil {
 		refuseCaller(w, c, err)
 		return true
 	}
+
 	fix := fmt.Sprintf("keep it first (writ keep %d)", at.Guest.VMID)
 	if x.State == bin.StateLeaving {
 		fix = "it was kept, so try again once it has left (writ bin ls)"
@@ -243,6 +248,7 @@ func (hidden guestFilter) apply(data jsontext.Value) jsontext.Value {
 		data, _ = json.Marshal(pool, lenient) // its values were just parsed
 		return data
 	}
+
 	var list, shown []jsontext.Value
 	if json.Unmarshal(data, &list, lenient) != nil {
 		return data
@@ -261,6 +267,7 @@ func (hidden guestFilter) apply(data jsontext.Value) jsontext.Value {
 			shown = append(shown, text)
 		}
 	}
+
 	data, _ = json.Marshal(shown, lenient) // as above
 	return data
 }

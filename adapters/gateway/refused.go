@@ -124,6 +124,7 @@ func (g *Gateway) existingUser(ctx context.Context, claimed string) string {
 	if claimed == "" {
 		return ""
 	}
+
 	u := &g.users
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -137,6 +138,7 @@ func (g *Gateway) existingUser(ctx context.Context, claimed string) string {
 			u.names = names
 		}
 	}
+
 	similar := "" // some realms ignore case
 	for _, name := range u.names {
 		if name == claimed {

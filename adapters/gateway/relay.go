@@ -82,7 +82,7 @@ func (p *Relay) Pass(w http.ResponseWriter, r *http.Request, read func(HostAnswe
 	return p.passWithHint(w, r, read, nil)
 }
 
-// passWithHint is Pass, and appends the result of hint to an error of the host. That needs a read function.
+// passWithHint is Pass, and appends the result of hint to an error of the host. A hint requires a read function.
 func (p *Relay) passWithHint(w http.ResponseWriter, r *http.Request, read func(HostAnswer), hint func(string) string) (status int) {
 	switch {
 	case r.Method == http.MethodConnect:
@@ -93,10 +93,12 @@ func (p *Relay) passWithHint(w http.ResponseWriter, r *http.Request, read func(H
 		refuseChunks(w)
 		return http.StatusNotImplemented
 	}
+
 	began := time.Now()
 	ctx, giveUp := context.WithCancelCause(r.Context())
 	defer giveUp(nil)
 	x := &exchange{answer: &answerWriter{ResponseWriter: w}, read: read, hint: hint, giveUp: giveUp}
+
 	whole := false
 	defer func() {
 		x.answer.end(whole) // the proxy panics if the host's response ends early
@@ -104,6 +106,7 @@ func (p *Relay) passWithHint(w http.ResponseWriter, r *http.Request, read func(H
 			p.conf.Observe(r.Method, x.answer.status, time.Since(began))
 		}
 	}()
+
 	ctx = httptrace.WithClientTrace(context.WithValue(ctx, exchangeKey{}, x), &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { x.connected.Store(true) },
 	})
@@ -150,6 +153,7 @@ func (p *Relay) answered(resp *http.Response) error {
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		return nil
 	}
+
 	resp.Body = &answerBody{resp.Body, x.giveUp}
 	switch {
 	case x.hint != nil:

@@ -17,6 +17,7 @@ func (x *exchange) addHint(resp *http.Response, a HostAnswer) {
 	if !failed(a) || json.Unmarshal(a.Body, &body, lenient) != nil || body == nil {
 		return
 	}
+
 	message, _ := body["message"].(string) // Proxmox VE 8 only has the reason phrase
 	texts := []string{a.Reason, message}
 	byParam, _ := body["errors"].(map[string]any)
@@ -28,6 +29,7 @@ func (x *exchange) addHint(resp *http.Response, a HostAnswer) {
 	if hint == "" {
 		return
 	}
+
 	if message != "" {
 		body["message"] = strings.TrimSpace(message) + hint + "\n"
 	}
@@ -35,6 +37,7 @@ func (x *exchange) addHint(resp *http.Response, a HostAnswer) {
 	if err != nil {
 		return
 	}
+
 	if a.Status != http.StatusOK {
 		x.answer.reason += hint
 	}

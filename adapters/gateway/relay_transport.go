@@ -35,11 +35,13 @@ func NewTransport(conf *tls.Config, dial func(ctx context.Context, network, addr
 		}
 		return writeTimeoutConn{conn}, nil
 	}
+
 	// The host closes most connections after one response, and resuming a TLS session is much cheaper than a full handshake.
 	conf = conf.Clone()
 	conf.ClientSessionCache = tls.NewLRUClientSessionCache(0)
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
+
 	transport := func() *http.Transport {
 		return &http.Transport{
 			DialContext: steady, ResponseHeaderTimeout: answerWithin, TLSClientConfig: conf.Clone(),
@@ -51,6 +53,7 @@ func NewTransport(conf *tls.Config, dial func(ctx context.Context, network, addr
 			WriteBufferSize:        64 << 10, ReadBufferSize: 64 << 10,
 		}
 	}
+
 	t := &Transport{reads: transport(), writes: transport()}
 	// net/http may resend a request that got lost on a reused connection, but never one on a new
 	// connection.

@@ -31,6 +31,7 @@ func readShelf(ctx context.Context, s Session, node, storage, vmid string) (rete
 		CTime     any    `json:"ctime"`
 		Protected any    `json:"protected"`
 	}
+
 	at := "/nodes/" + url.PathEscape(node)
 	if err := s.Read(ctx, at+"/vzdump/defaults", "storage="+url.QueryEscape(storage), &defaults); err != nil {
 		return retention.Shelf{}, err
@@ -39,6 +40,7 @@ func readShelf(ctx context.Context, s Session, node, storage, vmid string) (rete
 	if err := s.Read(ctx, at+"/storage/"+url.PathEscape(storage)+"/content", query.Encode(), &rows); err != nil {
 		return retention.Shelf{}, err
 	}
+
 	shelf := retention.Shelf{Rule: defaults.Rule}
 	for _, row := range rows {
 		made, err := strconv.ParseInt(asParameter(row.CTime), 10, 64)

@@ -129,6 +129,7 @@ func guestInConfig(body []byte, g client.Guest) []client.Guest {
 	if json.Unmarshal(body, &config) != nil || len(config.Data) == 0 {
 		return nil
 	}
+
 	text := func(key string) string { s, _ := config.Data[key].(string); return s }
 	if g.Type == op.QEMU {
 		g.Name = text("name")
@@ -138,12 +139,14 @@ func guestInConfig(body []byte, g client.Guest) []client.Guest {
 	} else {
 		g.Name = text("hostname")
 	}
-	// The generation id is left out: older versions can't read it, and a mere look must not end the way back to them.
+
+	// The generation id is left out: older versions can't read it, and merely viewing a guest must not prevent a downgrade.
 	for _, key := range slices.Sorted(maps.Keys(config.Data)) {
 		if m := macIn.FindStringSubmatch(text(key)); m != nil && networkIn.MatchString(key) && g.SMBIOSUUID == "" {
 			g.MACs = append(g.MACs, strings.ToUpper(m[1]))
 		}
 	}
+
 	if g.Name == "" && !g.Identified() {
 		return nil
 	}

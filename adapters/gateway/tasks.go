@@ -68,6 +68,7 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	case err == nil:
 		t = g.visibleTask(r, known)
 	}
+
 	var log []string
 	if err == nil && asked.part == "log" {
 		log, err = g.logOf(r, who, asked.upid, t)
@@ -77,6 +78,7 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 		log = []string{"writ can't read the state of this task at the moment, because its ledger or Proxmox VE doesn't answer. " +
 			"The task goes on when they do: see writ status"}
 	}
+
 	switch asked.part {
 	case "status":
 		s := Task{UPID: asked.upid, Exit: t.Exit}
@@ -229,6 +231,7 @@ func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call)
 		g.cfg.Relay.Pass(w, r, nil)
 		return
 	}
+
 	a := g.readHost(r.Clone(r.Context()))
 	var theirs struct {
 		Data  []json.RawMessage `json:"data"`
@@ -238,6 +241,7 @@ func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call)
 		g.passRefusal(w, r, a)
 		return
 	}
+
 	all := make([]any, 0, len(rows)+len(theirs.Data))
 	for _, row := range rows {
 		all = append(all, row)
@@ -262,6 +266,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	if intParam(c, "start", 0) > 0 {
 		return nil, nil
 	}
+
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	switch {
 	case errors.As(err, new(*Refusal)):
@@ -269,15 +274,18 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	case err != nil:
 		return nil, err
 	}
+
 	tasks, err := g.cfg.Orders.Tasks(r.Context(), who.Client, mostListed)
 	if err != nil {
 		g.cfg.Log.Warn("a client's tasks can't be listed", "client", who.Client, "err", err)
 		return nil, nil
 	}
+
 	node, source := "", "all"
 	if c.Path != "/cluster/tasks" {
 		node, source = strings.Split(c.Path, "/")[2], cmp.Or(c.Params.Get("source"), "archive")
 	}
+
 	var rows []taskRow
 	for _, t := range append(tasks, g.colleaguesTasks(r, c, who, node, tasks)...) {
 		u, err := ParseUPID(t.Order.UPID)
@@ -289,6 +297,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 			t = g.visibleOrders(r, s).task()
 			u, _ = ParseUPID(t.Order.UPID)
 		}
+
 		ended := t.Phase == orders.Ended
 		wanted := source != "archive"
 		if ended {
@@ -297,6 +306,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		if err != nil || !inScope(c, node, u) || !wanted {
 			continue
 		}
+
 		row := taskRow{UPID: t.Order.UPID, Node: u.Node, StartTime: u.Start.Unix(), Type: u.Type, ID: u.ID}
 		row.User, row.TokenID, _ = strings.Cut(u.AuthID, "!")
 		// In the cluster's list, a process id means that the task is running: the page then shows a spinner instead of the text.
@@ -306,6 +316,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		} else if !ended && !waits {
 			row.PID = u.PID
 		}
+
 		switch {
 		case ended:
 			row.EndTime, row.Status = t.EndAt.Unix(), safeText(g.visibleTask(r, t).Exit)
@@ -314,6 +325,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		case node != "":
 			row.Status = "RUNNING"
 		}
+
 		if fromPage(r) {
 			g.reword(r.Context(), &row, t)
 		}

@@ -36,15 +36,18 @@ func readForm(r *http.Request, c call.Call) call.Call {
 	if err != nil || typ["boundary"] == "" {
 		return c // the host refuses it
 	}
+
 	body := bufio.NewReaderSize(r.Body, formStart)
-	start, _ := body.Peek(formStart) // a shorter body is whole, and the relay meets the error of one that breaks off
+	start, _ := body.Peek(formStart) // a shorter body is read in full; if it breaks off, the relay gets the error
 	r.Body = struct {
 		io.Reader
 		io.Closer
 	}{body, r.Body}
+
 	params := make(call.Params)
 	maps.Copy(params, c.Params)
 	c.Params = params
+
 	form := multipart.NewReader(bytes.NewReader(start), typ["boundary"])
 	for {
 		part, err := form.NextRawPart()

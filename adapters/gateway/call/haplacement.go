@@ -29,6 +29,7 @@ func placesByHA(m matched) Verdict {
 		if err != nil {
 			return Verdict{}, err
 		}
+
 		section := strings.Split(m.Path, "/")[3]
 		id := cmp.Or(m.named["sid"], m.named["rule"], m.named["group"], m.Params.Get("sid"), m.Params.Get("rule"))
 		nodeOf := make(map[string]string, len(guests))
@@ -38,6 +39,7 @@ func placesByHA(m matched) Verdict {
 				id = sidOf(g)
 			}
 		}
+
 		before := config.moves(nodeOf)
 		config[section][id] = config[section][id].After(m.Params)
 		after := config.moves(nodeOf)
@@ -147,11 +149,13 @@ func (c haConfig) moves(nodeOf map[string]string) map[string][]string {
 			causes[sid] = append(causes[sid], rule["affinity"]+strings.Join(rule.Sorted("nodes"), ","))
 		}
 	}
+
 	for sid, resource := range c["resources"] {
 		if group := c["groups"][resource["group"]]; group != nil {
 			prefer(sid, group)
 		}
 	}
+
 	var bundles [][]string
 	for _, rule := range c["rules"] {
 		if isTrue(rule["disable"]) {
@@ -170,6 +174,7 @@ func (c haConfig) moves(nodeOf map[string]string) map[string][]string {
 			bundles = append(bundles, members)
 		}
 	}
+
 	for range bundles { // resources that stay together follow each other, also along a chain of rules
 		for _, members := range bundles {
 			var shared []string

@@ -34,10 +34,12 @@ func (m matched) hostCall(restarted ...int) Verdict {
 			form[name] = m.Params[name]
 		}
 	}
+
 	path := m.Path
 	if volume, named := m.named["volume"]; named {
 		path = strings.TrimSuffix(path, volume) + volumeID(m.named["storage"], volume)
 	}
+
 	in := op.Intent{Class: op.HostCall, Params: op.Params{Call: m.Method + " " + path, Form: form.Encode()}}
 	if len(restarted) > 0 {
 		var vmids []string
@@ -46,6 +48,7 @@ func (m matched) hostCall(restarted ...int) Verdict {
 		}
 		in.Params.Old = url.Values{op.OldContainers: {strings.Join(vmids, ",")}}.Encode()
 	}
+
 	c, err := in.Params.ParseCall()
 	if err != nil {
 		return refuse("%s", op.WithoutField(err))

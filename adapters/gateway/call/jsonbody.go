@@ -26,6 +26,7 @@ func readJSON(body []byte) (Params, error) {
 	default:
 		return nil, errors.New("JSON has to be an object")
 	}
+
 	params := Params{}
 	for d.PeekKind() != '}' {
 		t, err := d.ReadToken()
@@ -37,6 +38,7 @@ func readJSON(body []byte) (Params, error) {
 			return nil, fmt.Errorf("%s: %w", clip(name), err)
 		}
 	}
+
 	if _, err := d.ReadToken(); err != nil {
 		return nil, fmt.Errorf("no JSON: %w", err)
 	}

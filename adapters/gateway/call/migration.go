@@ -85,6 +85,7 @@ func movedByHA(h Host, node string, back bool) (vmids []int, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var manager struct {
 		Services map[string]struct {
 			Node string `json:"node"`
@@ -94,6 +95,7 @@ func movedByHA(h Host, node string, back bool) (vmids []int, _ error) {
 	if err := json.Unmarshal([]byte(status["manager_status"]), &manager); err != nil {
 		return nil, fmt.Errorf("the status of HA can't be read: %w", err)
 	}
+
 	for sid, service := range manager.Services {
 		moves := service.Node == node
 		if back {

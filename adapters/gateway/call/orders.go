@@ -63,6 +63,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 	if on == 0 {
 		return op.Intent{}, fmt.Errorf("this call orders no %s", c)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
 		if _, inPath := m.named[name]; inPath {
 			continue
@@ -71,6 +72,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 		if !known {
 			template, known = r.May[name]
 		}
+
 		value := m.Params.Get(name)
 		switch field, isField := class.Placeholder(template); {
 		case len(m.Params[name]) != 1:
@@ -85,6 +87,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 			return op.Intent{}, fmt.Errorf("%s: it has to be %s", clip(name), template)
 		}
 	}
+
 	in, err := intentOf(c, on, values)
 	if err != nil {
 		return op.Intent{}, err
@@ -137,6 +140,7 @@ func intentOf(c op.Class, on class.Kind, values map[string]string) (op.Intent, e
 	if in.Target.Node == "localhost" {
 		return op.Intent{}, fmt.Errorf("node: localhost may be another node for the service: give its name")
 	}
+
 	switch {
 	case on.IsGuest():
 		id, err := vmid(values["vmid"])
@@ -155,6 +159,7 @@ func intentOf(c op.Class, on class.Kind, values map[string]string) (op.Intent, e
 	case on == class.Disk:
 		in.Target.Disk = values["disk"]
 	}
+
 	for _, f := range in.Params.Fields() {
 		value, given := values[f.Name]
 		if !given {

@@ -42,16 +42,19 @@ func Read(r *http.Request, body []byte) (Call, error) {
 	default:
 		return Call{}, fmt.Errorf("method %q is not available", r.Method)
 	}
+
 	t, err := readTarget(r.RequestURI)
 	c.Format = t.format
 	if err != nil {
 		return Call{Format: c.Format}, err
 	}
 	c.Path = t.path
+
 	if c.Reads() {
 		c.Params, _ = readForm(t.query)
 		return c, nil
 	}
+
 	if c.Params, err = readParams(r, t.query, body); err != nil {
 		return Call{Format: c.Format}, err
 	}
@@ -76,8 +79,8 @@ func readParams(r *http.Request, query string, body []byte) (Params, error) {
 	return params, nil
 }
 
-// readBody refuses what the host refuses. Forwarded, it could arrive in a form that the host accepts: chunks, for example,
-// are joined on the way.
+// readBody refuses what the host refuses. Forwarding could turn such a body into one that the host accepts, for example
+// by joining its chunks.
 func readBody(r *http.Request, body []byte) (Params, error) {
 	if len(r.TransferEncoding) > 0 || r.ContentLength < 0 {
 		return nil, errors.New("send the body with its Content-Length: chunked transfer encoding is not supported")
@@ -94,12 +97,14 @@ func readBody(r *http.Request, body []byte) (Params, error) {
 	if len(body) > MaxBody {
 		return nil, fmt.Errorf("the body is larger than %d KiB", MaxBody/1024)
 	}
+
 	kinds := r.Header.Values("Content-Type")
 	if len(kinds) > 1 {
 		return nil, errors.New("more than one Content-Type")
 	}
 	kind, _, _ := strings.Cut(strings.Join(kinds, ""), ";")
 	kind, _, _ = strings.Cut(kind, ",")
+
 	var params Params
 	var err error
 	switch strings.TrimSpace(kind) {

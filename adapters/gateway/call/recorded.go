@@ -50,6 +50,7 @@ func (c Call) Recorded(old map[string]string) []change.Param {
 		size += len(s)
 		return &s
 	}
+
 	var all []change.Param
 	for name := range c.Params {
 		p := change.Param{Name: name}
@@ -63,6 +64,7 @@ func (c Call) Recorded(old map[string]string) []change.Param {
 		}
 		all = append(all, p)
 	}
+
 	for _, name := range c.list("delete") {
 		if before, ok := old[name]; ok && hasValueOnRecord(name) && !c.Params.Has(name) {
 			all = append(all, change.Param{Name: name, Old: value(before)})
@@ -71,6 +73,7 @@ func (c Call) Recorded(old map[string]string) []change.Param {
 	for name := range c.Dropped {
 		all = append(all, change.Param{Name: name + droppedMark, Value: value(c.Dropped.Get(name))})
 	}
+
 	slices.SortFunc(all, func(a, b change.Param) int { return strings.Compare(a.Name, b.Name) })
 	all = slices.CompactFunc(all, func(a, b change.Param) bool { return a.Name == b.Name })
 	if size > maxValues {

@@ -26,6 +26,7 @@ func shutsDownMany(m matched) Verdict {
 		}
 		timeout = max(timeout, 1)
 	}
+
 	listed, why := m.listedGuests()
 	switch {
 	case why.Exists():
@@ -33,6 +34,7 @@ func shutsDownMany(m matched) Verdict {
 	case len(listed) > 0:
 		return Verdict{Kind: Orders, Intent: in, Many: listed}
 	}
+
 	return m.depends(func(h Host) (Verdict, error) {
 		guests, err := m.chosenGuests(h, nil)
 		if err != nil {
@@ -41,6 +43,7 @@ func shutsDownMany(m matched) Verdict {
 		if len(guests) == 0 {
 			return forNoGuest(h)
 		}
+
 		v := Verdict{Kind: Orders, Intent: in}
 		for _, g := range guests {
 			v.Many = append(v.Many, g.VMID)
@@ -126,6 +129,7 @@ func stopsByHA(m matched) Verdict {
 		}
 		return Verdict{Kind: Passes}
 	}
+
 	v := refuse("state=%s stops the guest: take it out of HA first, and then stop it", clip(state))
 	sid := cmp.Or(m.named["sid"], m.Params.Get("sid"))
 	kind, number, typed := strings.Cut(sid, ":")
@@ -137,6 +141,7 @@ func stopsByHA(m matched) Verdict {
 	if guest.VMID, err = vmid(number); err != nil || (typed && guest.Type == "") {
 		return v
 	}
+
 	v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: v.Why}}
 	return m.depends(func(h Host) (Verdict, error) {
 		passes, err := h.MayShutDown(guest.VMID)

@@ -28,6 +28,7 @@ func readTarget(uri string) (target, error) {
 		// The host would read the part after // as a host name.
 		return target{}, errors.New("the address has to begin with one slash")
 	}
+
 	// The host decodes the whole path once, so an escaped slash separates parts, too.
 	path = unescape(path)
 	for i := range len(path) {
@@ -36,10 +37,12 @@ func readTarget(uri string) (target, error) {
 			return target{}, errors.New("the path has a control character in it")
 		}
 	}
+
 	m := apiPath.FindStringSubmatch(path)
 	if m == nil {
 		return target{query: query}, nil
 	}
+
 	t := target{format: formatOf(m[1]), query: query}
 	var parts []string
 	for part := range strings.SplitSeq(m[2], "/") {
@@ -52,6 +55,7 @@ func readTarget(uri string) (target, error) {
 		}
 		parts = append(parts, part)
 	}
+
 	t.path = "/" + strings.Join(parts, "/")
 	t.exact = t.path == m[2]
 	return t, nil
