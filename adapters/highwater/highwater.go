@@ -107,6 +107,7 @@ func (f File) replace(data []byte) (err error) {
 	if old, err := os.Stat(f.path); err == nil && !old.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file, so it can't hold a mark", f.path) // root would replace /dev/null
 	}
+
 	dir := filepath.Dir(f.path)
 	tmp, err := os.CreateTemp(dir, "."+filepath.Base(f.path)+"-*")
 	if err != nil {
@@ -117,6 +118,7 @@ func (f File) replace(data []byte) (err error) {
 			err = errors.Join(err, os.Remove(tmp.Name()))
 		}
 	}()
+
 	_, err = tmp.Write(data)
 	if err == nil {
 		err = tmp.Sync()
@@ -124,9 +126,11 @@ func (f File) replace(data []byte) (err error) {
 	if err = errors.Join(err, tmp.Close()); err != nil {
 		return err
 	}
+
 	if err := os.Rename(tmp.Name(), f.path); err != nil {
 		return err
 	}
+
 	folder, err := os.Open(dir) //nolint:gosec // the folder is the operator's choice
 	if err != nil {
 		return nil // a power failure may restore the old file, which is harmless
