@@ -67,6 +67,7 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 		a.mux.ServeHTTP(w, r)
 		return
 	}
+
 	// ServeMux would redirect paths that aren't clean, which no client needs. It knows whether the path or the
 	// method is unknown, so its response is only used for that.
 	said := &discardedResponse{header: http.Header{}}

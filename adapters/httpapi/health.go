@@ -137,6 +137,7 @@ func (a *API) check(ctx context.Context) map[string]string {
 	// The result is shared, so it must not depend on this caller's connection.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyTime)
 	defer cancel()
+
 	r := &a.readiness
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,6 +161,7 @@ func (a *API) check(ctx context.Context) map[string]string {
 		}
 		r.at = a.Now() // at the end, so that requests that waited for slow checks use this result
 	}
+
 	failed := maps.Clone(r.failed)
 	maps.Copy(failed, a.freeChecks())
 	return failed

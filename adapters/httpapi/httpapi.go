@@ -142,16 +142,19 @@ func New(cfg Config) (*API, error) {
 	if !hasState || cfg.Log == nil || cfg.Now == nil {
 		return nil, errors.New("httpapi: engine, ledger, store name, queue, its lag, log and clock are required")
 	}
+
 	cfg.MaxConcurrent = cmp.Or(cfg.MaxConcurrent, 512)
 	cfg.Record.MaxSubscribers = cmp.Or(cfg.Record.MaxSubscribers, 64)
 	cfg.MaxConnections = cmp.Or(cfg.MaxConnections, 960+cfg.Record.MaxSubscribers)
 	if cfg.Observer == nil {
 		cfg.Observer = noObserver{}
 	}
+
 	who, err := route.NewAuthenticator(cfg.Callers, cfg.Ledger.LedgerID(), cfg.Log, cfg.Now)
 	if err != nil {
 		return nil, fmt.Errorf("httpapi: %w", err)
 	}
+
 	mux := http.NewServeMux()
 	a := &API{
 		Routes: &route.Routes{
@@ -161,6 +164,7 @@ func New(cfg Config) (*API, error) {
 		cfg: cfg, mux: mux, admission: newAdmission(cfg.MaxConcurrent),
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
+
 	orders, hasOrders := cfg.Requests.(requests.Orders)
 	if hasOrders {
 		cfg.Ops.Orders = orders
@@ -171,6 +175,7 @@ func New(cfg Config) (*API, error) {
 	}
 	a.recovery, a.lastRecovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
+
 	if cfg.Requests != nil {
 		requests.RegisterWithStanding(a.Routes, cfg.Requests, cfg.Engine, cfg.StandingOrders)
 	}
@@ -183,6 +188,7 @@ func New(cfg Config) (*API, error) {
 	if cfg.Passkeys.Reload != nil {
 		requests.RegisterPasskeys(a.Routes, cfg.Passkeys)
 	}
+
 	a.registerHealth()
 	a.registerStatus()
 	a.registerMetrics()

@@ -47,8 +47,8 @@ func openAPIConfig(version string) huma.Config {
 	}
 }
 
-// serveOpenAPI generates the document for its first reader, as that takes longer than the start of the rest. huma itself
-// would race in the first requests. huma's own error types are removed, as clients never see them.
+// serveOpenAPI generates the document on the first request, because that takes longer than the rest of the startup. huma's own
+// handler would race during the first requests. huma's own error types are removed, as clients never see them.
 func (a *API) serveOpenAPI() {
 	doc := a.API.OpenAPI()
 	completeOperations(doc)
@@ -61,10 +61,12 @@ func (a *API) serveOpenAPI() {
 		}},
 		Responses: map[string]*huma.Response{"2XX": {Description: "The recipient has accepted the notice."}},
 	}}}
+
 	openResponses(doc, addDocumentSchema(doc.Components.Schemas))
 	schemas := doc.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")
+
 	write := sync.OnceValues(doc.MarshalJSON)
 	a.mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 		text, err := write()

@@ -55,12 +55,14 @@ func openResponses(doc *huma.OpenAPI, signed *huma.Schema) {
 		if s == nil || closed[s] {
 			return
 		}
+
 		closed[s], s.Nullable = true, false
 		keepClosed(s.Items)
 		for _, member := range s.Properties {
 			keepClosed(member)
 		}
 	}
+
 	keepClosed(signed)
 	for _, path := range doc.Paths {
 		if o := path.Post; o != nil && o.RequestBody != nil {
@@ -69,6 +71,7 @@ func openResponses(doc *huma.OpenAPI, signed *huma.Schema) {
 			}
 		}
 	}
+
 	for _, s := range doc.Components.Schemas.Map() {
 		if _, isStruct := s.AdditionalProperties.(bool); isStruct && !closed[s] {
 			s.AdditionalProperties = nil

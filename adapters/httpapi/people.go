@@ -94,6 +94,7 @@ func (a *API) listPeople(ctx context.Context, _ *struct{}) (*peopleOutput, error
 			return nil, a.Fault(ctx, "read the keys", err)
 		}
 	}
+
 	searching, cancel := context.WithTimeout(ctx, lastUsesTimeout)
 	defer cancel()
 	uses, err := a.cfg.LastUses(searching)
@@ -101,10 +102,12 @@ func (a *API) listPeople(ctx context.Context, _ *struct{}) (*peopleOutput, error
 	if err != nil && !isBuilding && searching.Err() == nil {
 		a.Log.Warn("can't read when keys were last used", "err", err)
 	}
+
 	list, doc := PeopleList{People: []Person{}, UsesKnown: err == nil}, policy.Document()
 	if isBuilding {
 		list.Incomplete = []string{"The last uses are missing: " + behind.Error() + "."}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		person := Person{Name: name, Roles: []string{}, Keys: []PersonKey{}}
 		for _, role := range slices.Sorted(maps.Keys(doc.Roles)) {
@@ -112,6 +115,7 @@ func (a *API) listPeople(ctx context.Context, _ *struct{}) (*peopleOutput, error
 				person.Roles = append(person.Roles, role)
 			}
 		}
+
 		for _, k := range doc.People[name].Keys {
 			shown, _ := viewKey(k, a.Now()) // the policy has compiled
 			recorded, _ := history.Find(shown.Fingerprint)

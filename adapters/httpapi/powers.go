@@ -102,6 +102,7 @@ func (a *API) listPowers(ctx context.Context, in *powersInput) (*powersOutput, e
 	if err != nil {
 		return nil, a.Fault(ctx, "read the standing orders", err)
 	}
+
 	list, powers := PowerList{Serial: policy.Serial(), VMID: in.VMID, Frozen: s.Frozen, Powers: []Power{}}, gate.PowersOf(s)
 	if in.VMID != 0 {
 		facts, note := a.guestFacts(ctx, in.VMID)
@@ -113,6 +114,7 @@ func (a *API) listPowers(ctx context.Context, in *powersInput) (*powersOutput, e
 			return nil, a.Fault(ctx, "read the guest's record", err)
 		}
 	}
+
 	powers = powers.WithoutOrders(func(o *signedop.StandingOrder, _ op.Class) bool {
 		if o == nil {
 			return false
@@ -124,9 +126,11 @@ func (a *API) listPowers(ctx context.Context, in *powersInput) (*powersOutput, e
 		}
 		return why.Exists()
 	})
+
 	for _, statement := range powers.Statements(s.Now) {
 		list.Powers = append(list.Powers, Power(statement))
 	}
+
 	if in.VMID == 0 && (policy.Document().HasUndo() || len(s.Orders) > 0) {
 		list.Notes = append(list.Notes, "Standing orders don't cover guests that people have kept, unless they list them. "+
 			"Guests that are already in the recycle bin have their own day: see writ bin ls.")
@@ -136,8 +140,8 @@ func (a *API) listPowers(ctx context.Context, in *powersInput) (*powersOutput, e
 	return &powersOutput{Body: list}, nil
 }
 
-// addGuestRecord adds the open orders of the list's guest, and returns the powers that its wait and its keeps leave. Without the host,
-// the VMID may have another guest by now, so all powers stay.
+// addGuestRecord adds the open orders of the list's guest, and returns the powers that remain given the guest's wait and keeps.
+// If the host doesn't show the guest, all powers stay, because the VMID may belong to another guest by now.
 func (a *API) addGuestRecord(ctx context.Context, list *PowerList, powers gate.Powers) (gate.Powers, error) {
 	g, err := bin.Load(ctx, a.Ledger, bin.GuestStream(list.VMID))
 	var open request.Page
@@ -153,12 +157,14 @@ func (a *API) addGuestRecord(ctx context.Context, list *PowerList, powers gate.P
 	if err != nil || (!g.IsHeld() && len(g.Keeps) == 0) {
 		return powers, err
 	}
+
 	var seen op.Observed
 	if a.cfg.FindGuest != nil {
 		brief, cancel := context.WithTimeout(ctx, guestFactsTimeout)
 		defer cancel()
 		seen, _ = a.cfg.FindGuest(brief, list.VMID)
 	}
+
 	if g.Holds(seen) || (g.IsHeld() && !seen.Found) {
 		list.Notes = append(list.Notes, g.WaitText()+", so no tool can take data from it under a standing order. "+
 			"The time that it has waited can count for a new request.")
@@ -166,10 +172,12 @@ func (a *API) addGuestRecord(ctx context.Context, list *PowerList, powers gate.P
 	if !seen.Found {
 		return powers, nil
 	}
+
 	if k := bin.Covering(g.Keeps, bin.IdentityOf(seen)); k != nil {
 		list.Notes = append(list.Notes, fmt.Sprintf("It was kept at %s, so a standing order only covers it if it lifts that keep.",
 			k.At.UTC().Format(time.RFC3339)))
 	}
+
 	id, _ := signedop.IdentityOf(seen) // no order lists a guest without one
 	powers = powers.WithoutOrders(func(o *signedop.StandingOrder, c op.Class) bool {
 		if isHeld := g.Holds(seen) && bin.CanBeHeld(op.Intent{Class: c}); isHeld || o == nil { // a new order can lift a keep

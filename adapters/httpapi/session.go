@@ -82,9 +82,11 @@ func (a *API) registerSession() {
 	}, Session{}, "The caller.", nil, route.Scopes()...), func(ctx context.Context, _ *struct{}) (*sessionOutput, error) {
 		return &sessionOutput{Body: a.session(ctx, route.CallerFrom(ctx))}, nil
 	})
+
 	if a.cfg.Callers.SignIns == nil {
 		return
 	}
+
 	signIn := a.Post(huma.Operation{
 		OperationID: "sign-in", Path: sessionPath, Summary: "Sign a browser in to the web page",
 		Description: "Takes the secret of a link from writ token create --web, " +
@@ -104,6 +106,7 @@ func (a *API) registerSession() {
 		}
 		return &signInOutput{SetCookie: cookie, Body: a.session(ctx, c)}, nil
 	})
+
 	signOut := a.Get(huma.Operation{
 		OperationID: "sign-out", Path: sessionPath, Summary: "Sign out", DefaultStatus: http.StatusNoContent,
 		Description: "Ends this browser's session. Tokens stay valid.",
@@ -119,6 +122,7 @@ func (a *API) registerSession() {
 		}
 		return &signOutOutput{SetCookie: cookie}, nil
 	})
+
 	if a.cfg.Callers.Passkeys != nil {
 		a.registerPasskeySignIn()
 	}
@@ -136,6 +140,7 @@ func (a *API) registerPasskeySignIn() {
 	huma.Register(a.API, challenge, func(context.Context, *struct{}) (*challengeOutput, error) {
 		return &challengeOutput{Body: SignInChallenge{Challenge: a.cfg.Callers.Passkeys.Challenge()}}, nil
 	})
+
 	signIn := a.Post(huma.Operation{
 		OperationID: "sign-in-with-passkey", Path: sessionPath + "/passkey", Summary: "Sign a browser in with a passkey",
 		Description: "The response sets a cookie with the scopes of the person's token. The signature approves nothing.",

@@ -101,6 +101,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	if err := c.authorize(header); err != nil {
 		return nil, err
 	}
+
 	resp, err := c.do(req)
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = fmt.Errorf("ask %s: %w", c.URL, withURL.Err) // the path may contain a nonce
@@ -108,11 +109,13 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	if err != nil {
 		return nil, connectionError{err}
 	}
+
 	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 	if resp.StatusCode < http.StatusMultipleChoices && kind == header.Get("Accept") {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
+
 	pause := route.RetryAfterIn(resp.Header)
 	if kind == "application/problem+json" {
 		problem := new(route.Problem)
@@ -122,6 +125,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 			return nil, problem
 		}
 	}
+
 	err = fmt.Errorf("ask %s: the answer is not one of writ's (%s, %s): is there something else in between?", c.URL, resp.Status, kind)
 	if to, invalid := resp.Location(); invalid == nil {
 		err = fmt.Errorf("ask %s: it redirects to %s://%s (%s): use the service's own URL", c.URL, to.Scheme, to.Host, resp.Status)

@@ -38,6 +38,7 @@ func (c *Client) SignWrit(ctx context.Context, r Request, key signedop.Signer) (
 	case setsHandling || setsRemoval:
 		return nil, errors.New("the fields Key, In, Strict, ShutDown, AtOnce and SetAside only work for requests: use Request and Sign")
 	}
+
 	plan, err := c.plan(ctx, r.Intent)
 	if err != nil {
 		return nil, err
@@ -50,6 +51,7 @@ func (c *Client) SignWrit(ctx context.Context, r Request, key signedop.Signer) (
 		return nil, fmt.Errorf("expect: the plan of guest %d has no MAC address to compare with %s, so nothing was signed: "+
 			"omit Expect.MAC, or use Request and Sign", r.Intent.Target.Guest.VMID, r.Expect.MAC)
 	}
+
 	session, err := get[httpapi.Session](ctx, c, "/v1/session")
 	if err != nil {
 		return nil, err
@@ -58,6 +60,7 @@ func (c *Client) SignWrit(ctx context.Context, r Request, key signedop.Signer) (
 	if err != nil {
 		return nil, err
 	}
+
 	var random op.Claim
 	_, _ = rand.Read(random[:]) // it never fails
 	now := time.Now().UTC().Truncate(time.Second)

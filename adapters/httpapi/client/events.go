@@ -120,10 +120,12 @@ func (s *subscription) deliver(m message) error {
 			return fmt.Errorf("read an event of the service: %w", err)
 		}
 	}
+
 	if m.id != "" && m.id != s.cursor { // heartbeats advance the cursor too
 		s.cursor = m.id
 		s.retry.reset()
 	}
+
 	if (e.CaughtUp || e.JSON != "") && !s.yield(e, nil) {
 		return errLoopEnded
 	}

@@ -128,12 +128,14 @@ func (c *Client) Wait(ctx context.Context, nonce string, progress func(requests.
 			}
 			continue
 		}
+
 		retry.reset()
 		if progress != nil && next.Version != last.Version {
 			progress(next)
 		}
 		last = next
 	}
+
 	if last.Outcome != request.OutcomeSucceeded {
 		how := cmp.Or(string(last.Outcome), string(last.Phase))
 		return last, errors.New(strings.TrimSuffix("the operation has not succeeded: "+how+": "+last.Why, ": "))

@@ -24,6 +24,7 @@ func readMessages(r io.Reader, take func(message) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 0, 64<<10), maxMessageBytes)
 	lines.Split(wholeLines)
+
 	var m message
 	var data strings.Builder
 	for lines.Scan() {
@@ -37,6 +38,7 @@ func readMessages(r io.Reader, take func(message) error) error {
 			m = message{}
 			continue
 		}
+
 		field, value, _ := strings.Cut(line, ":")
 		value = strings.TrimPrefix(value, " ")
 		switch field {
@@ -51,6 +53,7 @@ func readMessages(r io.Reader, take func(message) error) error {
 			return errLongMessage
 		}
 	}
+
 	err := lines.Err()
 	if errors.Is(err, bufio.ErrTooLong) {
 		return errLongMessage

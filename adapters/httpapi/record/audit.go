@@ -51,6 +51,7 @@ func (a *api) registerAudit() {
 			}
 			return &lastAuditOutput{}, nil
 		})
+
 	stream := func(o huma.Operation, kind, what string, scope route.Scope, schema *huma.Schema) huma.Operation {
 		o = a.Get(o, "", "", map[int]string{
 			412: "The cursor belongs to another ledger or store, or points past the end of this ledger.",
@@ -65,6 +66,7 @@ func (a *api) registerAudit() {
 		}
 		return o
 	}
+
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-report", Path: "/v1/audit/report", Summary: "Verify the whole ledger",
 		Description: "Checks every event, hash chain, transition, signature and decision, " +
@@ -73,6 +75,7 @@ func (a *api) registerAudit() {
 			"verify an export instead.",
 	}, "application/json", "The report, as writ audit verify --json prints it.", route.ScopeRead,
 		&huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
+
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-period", Path: periodPath, Summary: "Download the report for a period or a guest",
 		Description: "Verifies the whole ledger, which can take long, " +
@@ -80,12 +83,14 @@ func (a *api) registerAudit() {
 			"so the report says that completeness was not checked.",
 	}, zipType, "An archive with report.html and operations.csv.",
 		route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
+
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-export", Path: "/v1/audit/export", Summary: "Export the ledger as lines of JSON",
 		Description: "One event per line with its data in base64, then a manifest with counts and a digest. " +
 			"An export without a manifest is incomplete. " +
 			"It includes writs that can still be submitted, so it needs the scope backup.",
 	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), a.auditExport)
+
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-changes", Path: "/v1/audit/changes", Summary: "Export the changes that passed the gateway, as lines of JSON",
 		Description: "Returns this instance's record exactly as stored. Each line has the SHA-256 of the previous line.",
@@ -115,16 +120,19 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 			route.SendProblem(w, p, a.Log)
 			return
 		}
+
 		route.RecordStreaming(w)
 		w.Header().Set("Content-Type", kind)
 		w.Header().Set(route.LedgerHeader, a.HistoryText(math.MaxUint64))
 		if r.Method == http.MethodHead {
 			return
 		}
+
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		defer context.AfterFunc(a.Stopping, cancel)()
 		go a.cancelOnLostScope(ctx, r, scope, cancel)
+
 		rc := http.NewResponseController(w)
 		err := rc.SetReadDeadline(time.Time{}) // see feed.run
 		if err == nil || errors.Is(err, http.ErrNotSupported) {
@@ -191,6 +199,7 @@ func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, err
 			}
 			done <- result{r, err}
 		}()
+
 		beat := time.NewTicker(heartbeat)
 		defer beat.Stop()
 		for {
@@ -207,6 +216,7 @@ func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, err
 				if r.err == nil {
 					a.lastAudit.Store(&LastAudit{Checked: true, At: a.Now().UTC(), Sound: r.report.Sound})
 				}
+
 				text, err := op.Marshal(r.report) // after an error, the report says that it is incomplete
 				if err != nil {
 					return err

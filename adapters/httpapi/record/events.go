@@ -160,6 +160,7 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 		route.SendProblem(w, p, a.Log)
 		return
 	}
+
 	// Streams have their own limit. Otherwise a few of them would block submissions.
 	route.RecordStreaming(w)
 	h := w.Header()
@@ -170,6 +171,7 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 		leave(leftGone)
 		return
 	}
+
 	f := &feed{api: a, w: w, rc: http.NewResponseController(w), r: r, subscription: s, at: s.after, told: s.after}
 	why := f.run(r.Context())
 	leave(why)

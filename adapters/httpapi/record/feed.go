@@ -156,6 +156,7 @@ func (f *feed) tell(ctx context.Context, n eventstore.Notice) error {
 		if err != nil {
 			return err
 		}
+
 		f.told = n.At
 		f.sent++
 		f.buf.Write(frame)

@@ -30,12 +30,14 @@ func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamRespo
 	if err != nil {
 		return nil, route.InvalidField("query", err)
 	}
+
 	query := url.Values{}
 	for name, value := range map[string]string{"from": in.From, "until": in.Until, "vmid": strconv.Itoa(in.VMID)} {
 		if value != "" && value != "0" {
 			query.Set(name, value)
 		}
 	}
+
 	return a.streamed(zipType, route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // the context is the request's
 		if _, err := w.Write(nil); err != nil { // sends the headers, and lifts the server's timeout for the replay
 			return err
@@ -44,6 +46,7 @@ func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamRespo
 		if err != nil {
 			return err
 		}
+
 		origin := a.Origin
 		origin.At, origin.Command = a.Now(), "GET "+(&url.URL{Path: periodPath, RawQuery: query.Encode()}).String()
 		files := zip.NewWriter(w)

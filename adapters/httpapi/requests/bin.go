@@ -115,6 +115,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 	if p != nil {
 		return nil, p
 	}
+
 	caller := requester(ctx)
 	all, unreadable, err := a.desk.UpdateAndListBin(ctx, caller)
 	if err != nil {
@@ -123,6 +124,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 	all = slices.DeleteFunc(all, func(r request.Recycled) bool {
 		return !in.matchesState(r) || !matches(string(r.Nonce), r.Name, ops.TargetOf(op.Target{Guest: &r.Guest}), r.Since)
 	})
+
 	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all)), Partial: !caller.ReadsAll}}
 	out.Body.Unreadable = unreadable
 	held, unmeasured := make(map[string]int64), make(map[string]bool)
@@ -143,6 +145,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 		s := r.OrderStatus()
 		g.OutcomeUnknown = s.Guest == bin.StateDestroying && a.isIndeterminate(r.Nonce)
 		out.Body.Guests = append(out.Body.Guests, g)
+
 		if !s.GuestKept() {
 			for storage, size := range r.Sizes {
 				held[storage] += size
@@ -150,6 +153,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 			maps.Copy(unmeasured, r.Unmeasured)
 		}
 	}
+
 	out.Body.Storages = spacesOf(held, unmeasured)
 	return out, nil
 }

@@ -18,6 +18,7 @@ func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.P
 	wrong := func(err error) (op.Nonce, op.Digest, *route.Problem) {
 		return "", op.Digest{}, route.InvalidField("header.Idempotency-Key", err)
 	}
+
 	// Many clients leave out the quotes.
 	if inner, quoted := strings.CutPrefix(key, `"`); quoted {
 		key = strings.TrimSuffix(inner, `"`)
@@ -29,6 +30,7 @@ func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.P
 	if key == "" || len(key) > 128 || strings.ContainsFunc(key, isForbidden) {
 		return wrong(errors.New("must be 1 to 128 visible ASCII characters other than quotes and backslashes, enclosed in double quotes"))
 	}
+
 	said, err := json.Marshal(body)
 	if err != nil {
 		return wrong(err)
@@ -36,6 +38,7 @@ func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.P
 	if err := (*jsontext.Value)(&said).Canonicalize(); err != nil { // another version may order members differently
 		return wrong(err)
 	}
+
 	sum := op.DigestOf([]byte("writ-idempotency-key-v1\x00" + by.Name + "\x00" + key))
 	return op.NonceOf(op.Claim(sum[:len(op.Claim{})])), op.DigestOf(said), nil
 }

@@ -39,6 +39,7 @@ func RegisterLeftovers(a *route.Routes, book *leftover.Book) {
 		}
 		return out, nil
 	}
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-leftovers", Path: "/v1/bin/leftovers", Summary: "List the disks that destroys have left behind",
 		Description: "A disk is listed until it is gone, or people dismiss it.",
@@ -46,6 +47,7 @@ func RegisterLeftovers(a *route.Routes, book *leftover.Book) {
 		disks, err := book.List(ctx)
 		return answer(ctx, "list the disks", disks, err)
 	})
+
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "dismiss-leftover", Path: "/v1/bin/leftovers/dismiss", Summary: "Stop listing a disk that a destroy has left behind",
 		Description: "The disk stays on its storage.",

@@ -191,12 +191,14 @@ func (a *ordersAPI) await(ctx context.Context, s request.Status, seen string, wa
 	if !isPending() {
 		return s, nil
 	}
+
 	select {
 	case a.waiters <- struct{}{}:
 		defer func() { <-a.waiters }()
 	default:
 		return s, &request.UnavailableError{Why: fmt.Sprintf("%d calls are waiting already: omit wait, or follow /v1/events", maxWaiters)}
 	}
+
 	timeout := time.After(wait)
 	for pause := firstPoll; err == nil && isPending(); pause = min(2*pause, lastPoll) {
 		select {

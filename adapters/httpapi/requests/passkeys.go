@@ -109,6 +109,7 @@ func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 		403: "The caller lacks the scope, or a foreign web page sent the request.",
 		404: "This person has no new passkey with this number, or the number has expired.",
 	}
+
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "add-passkey", Path: "/v1/passkeys", Summary: "Show a new passkey to the people who maintain the policy",
 		Description: "The response has a number, which the owner reads to an administrator. " +
@@ -118,10 +119,12 @@ func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 		422: "OpenSSH would reject the passkey's signatures (see detail), or the request is invalid.",
 		429: "The caller exceeded its rate limit, or this person has too many unconfirmed passkeys.",
 	}, route.ScopeSubmit), a.add)
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-passkeys", Path: "/v1/passkeys/{person}", Summary: "List a person's new passkeys",
 		Description: "The list omits the numbers, because only the owner may disclose them.",
 	}, WaitingPasskeyList{}, "The unconfirmed passkeys.", nil, route.ScopeSubmit), a.list)
+
 	get := a.Get(huma.Operation{
 		OperationID: "get-passkey", Path: "/v1/passkeys/{person}/{number}", Summary: "Show a new passkey by its number",
 		Description: "For administrators who add the passkey to the policy. On the service's machine they need no token.",
@@ -134,6 +137,7 @@ func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 		403: unknown[403], 404: unknown[404],
 		409: "The policy file lacks the passkey, has a different digest, or can't be loaded: see detail.",
 	}, route.ScopeSubmit)
+
 	for _, o := range []*huma.Operation{&get, &confirm} {
 		o.Middlewares[0] = a.unlessLocal(o.Middlewares[0])
 	}
@@ -184,12 +188,14 @@ func (a *passkeyAPI) add(ctx context.Context, in *newInput) (*output, error) {
 	if caller.By == route.ByNoCredential {
 		person = in.Body.Person
 	}
+
 	refused := func(format string, args ...any) (*output, error) {
 		return nil, route.NewProblem(http.StatusUnprocessableEntity, route.BadRequest, fmt.Sprintf(format, args...))
 	}
 	if err := signedop.CheckName(person); err != nil {
 		return refused("the person's name: %v", err)
 	}
+
 	fields := strings.Fields(in.Body.Key)
 	if len(fields) != 2 || !credentialForm.MatchString(in.Body.Credential) {
 		return refused("the key must be type and base64, and its id base64url")
@@ -205,11 +211,13 @@ func (a *passkeyAPI) add(ctx context.Context, in *newInput) (*output, error) {
 	if err != nil {
 		return refused("OpenSSH would reject signatures of this passkey: %v. Make one on another device, or in another browser", err)
 	}
+
 	number, err := rand.Int(rand.Reader, big.NewInt(1e8))
 	if err != nil {
 		return nil, a.Fault(ctx, "generate a number", err)
 	}
 	digits := fmt.Sprintf("%08d", number)
+
 	p := NewPasskey{
 		Person: person, Number: digits[:4] + "-" + digits[4:], Key: line, Origin: in.Body.Origin, Signature: in.Body.Signature,
 		ExpiresAt: a.Now().Add(keptFor).UTC().Truncate(time.Second),

@@ -158,6 +158,7 @@ func requestItem(r *request.Request) OpRequest {
 		GuestEntering: r.GuestEntering, UnknownRequester: r.UnknownRequester,
 		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(), Standing: standingOf(r),
 	}
+
 	if !r.EndedAt.IsZero() {
 		v.EndedAt = r.EndedAt.UTC()
 	}
@@ -168,9 +169,11 @@ func requestItem(r *request.Request) OpRequest {
 		a.At = a.At.UTC()
 		v.Approvals = append(v.Approvals, Approval(a))
 	}
+
 	if s := r.Status; s != nil && r.Document == nil { // a call or an op that was declined
 		v.Class, v.Target, v.Name, v.Role, v.DocumentSHA256 = string(s.Class), ops.TargetOf(s.Target), s.Name, s.Role, ""
 	}
+
 	// The desk wrote the document, so it parses.
 	if d, err := request.ParseDocument(r.Document); err == nil {
 		v.Class = string(d.Class)

@@ -115,6 +115,7 @@ func (a *api) isIndeterminate(n op.Nonce) bool {
 func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders StandingDesk) {
 	a := &api{Routes: routes, desk: desk, engine: engine}
 	a.rotations, _ = orders.(rotationDesk)
+
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "make-request", Path: "/v1/requests", Summary: "Request an operation", DefaultStatus: http.StatusCreated,
 		Description: "The service reads the target, writes the order, and submits it once enough people have signed it. " +
@@ -126,6 +127,7 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 		422: "The request is invalid.",
 		429: "Too many requests are open, or the caller exceeded its rate limit. No request was created.",
 	}, route.ScopeRequest, route.ScopeAgent), a.makeRequest)
+
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "sign-request", Path: "/v1/requests/{nonce}/signatures", Summary: "Sign a request",
 		Description: "The service checks the signature immediately, " +
@@ -139,6 +141,7 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 		404: "There is no such request.",
 		409: "The request no longer accepts signatures, or this person has already signed.",
 	}, route.ScopeSubmit), a.signRequest)
+
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw or decline a request",
 		Description: "The operation can then never run. If the request made a guest wait, the guest is kept. " +
@@ -150,15 +153,18 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 		404: "There is no such request, or the caller may not see it.",
 		409: "Too late: the operation is recorded, or the request has expired.",
 	}, route.ScopeRequest, route.ScopeAgent, route.ScopeVoid, route.ScopeSubmit), a.withdrawRequest)
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-requests", Path: "/v1/requests", Summary: "List requests, open ones first",
 		Description: "With only the scope request, callers see their own requests and those made for them. With agent, they see their own.",
 	}, OpRequestList{}, "A page of requests.", nil, route.ScopeRead, route.ScopeRequest, route.ScopeAgent), a.listRequests)
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-bin", Path: "/v1/bin", Summary: "List the guests in the recycle bin",
 		Description: "If the policy has undo, guests wait here until their day. " +
 			"With only the scope request, callers see the guests of their own requests.",
 	}, RecycledList{}, "The guests.", nil, route.ScopeRead, route.ScopeRequest), a.listBin)
+
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "keep-guest", Path: "/v1/bin/{type}/{vmid}/keep", Summary: "Keep a guest that waits",
 		Description: "Earlier orders can then no longer remove data from the guest. " +
@@ -174,6 +180,7 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 			409: "Too late: the operation has already begun.",
 			412: "The guest was destroyed outside writ.",
 		}, route.ScopeRequest, route.ScopeVoid), a.keepGuest)
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-request", Path: "/v1/requests/{nonce}", Summary: "Show a request with the document to sign",
 		Description: "With only the scope request, callers can only see the requests in their own list.",
@@ -212,6 +219,7 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 	if p := route.CallerFrom(ctx).CheckRequester(); p != nil {
 		return nil, p
 	}
+
 	asked := request.Spec{
 		Intent: ops.IntentBody{
 			Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params,
@@ -222,6 +230,7 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 	if in.Body.Expect != nil {
 		asked.Means = in.Body.Expect.Mismatch
 	}
+
 	if in.Body.ValidFor != "" {
 		var err error
 		if asked.ValidFor, err = text.ParseDuration(in.Body.ValidFor); err != nil || asked.ValidFor < time.Second {
@@ -234,12 +243,14 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 			return nil, route.InvalidField("body.in", errors.New("not a duration such as 12h or 14d"))
 		}
 	}
+
 	if in.Key != "" {
 		var p *route.Problem
 		if asked.Nonce, asked.Call, p = keyed(route.CallerFrom(ctx), in.Key, in.Body); p != nil {
 			return nil, p
 		}
 	}
+
 	made, err := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		by := requester(ctx)
 		by.Name = route.CallerFrom(ctx).RequesterName()
@@ -248,6 +259,7 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 	if err != nil {
 		return nil, err
 	}
+
 	r := made.Body
 	if r.State == string(request.StateOpen) {
 		r.Obstacles = r.Plan.Obstacles // just read
@@ -315,6 +327,7 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 	if p != nil {
 		return nil, p
 	}
+
 	page, err := a.desk.List(ctx, requester(ctx), q)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
@@ -324,10 +337,12 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 			return nil, a.Fault(ctx, "list the requests", err)
 		}
 	}
+
 	out := &requestsListOutput{Body: OpRequestList{Requests: make([]OpRequest, 0, len(page.Requests)), Next: page.Next}}
 	for i := range page.Requests {
 		out.Body.Requests = append(out.Body.Requests, requestItem(&page.Requests[i]))
 	}
+
 	if slices.ContainsFunc(page.Requests, func(r request.Request) bool { return r.Status == nil }) {
 		out.Body.Incomplete = append(out.Body.Incomplete, route.LacksStatus)
 	}

@@ -145,6 +145,7 @@ func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 		maps.Copy(all, errors)
 		return a.Post(o, body, map[int]string{200: done}, all, scope)
 	}
+
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "add-standing-order", Path: "/v1/standing", Summary: "Add a standing order",
 		Description: "The program that it names can then order by itself what people have allowed. It is safe to retry.",
@@ -152,24 +153,29 @@ func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 		403: "The gate refused it (see reason, such as quorum-not-met), or the caller lacks the scope.",
 		409: "The standing order was voided, or another one has the same nonce.",
 	}), a.addStanding)
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-standing-orders", Path: "/v1/standing", Summary: "List standing orders, and whether they are frozen",
 		Description: "Includes expired and void ones.",
 	}, StandingList{}, "All standing orders.", nil, route.ScopeRead), a.listStanding)
+
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-standing-order", Path: "/v1/standing/{nonce}", Summary: "Show a standing order with its signed document",
 		Description: "Also returns what is left of its limits.",
 	}, StandingOrder{}, "The standing order.", map[int]string{404: "There is no such standing order."}, route.ScopeRead), a.getStanding)
+
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "void-standing-order", Path: "/v1/standing/{nonce}/void", Summary: "Void a standing order",
 		Description: "No operation can then begin under it. " +
 			"You can also void a standing order that wasn't added yet, which prevents adding it. It is safe to retry.",
 	}, StandingOrder{}, "The voided standing order.", route.ScopeVoid, nil), a.voidStanding)
+
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "freeze", Path: "/v1/freeze", Summary: "Stop all standing orders",
 		Description: "No operation then runs under any standing order until people sign the end of the freeze. " +
 			"Writs that people sign still run. Each call starts a new freeze.",
 	}, StandingFreeze{}, "The freeze.", route.ScopeVoid, nil), a.freeze)
+
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "end-freeze", Path: "/v1/freeze/end", Summary: "End a freeze",
 		Description: "Takes a signed document that names the freeze.",
@@ -184,6 +190,7 @@ func standingView(s *standing.Shown) StandingOrder {
 	if s.Envelope == nil {
 		return v
 	}
+
 	o := s.Order
 	v.Client = o.Client
 	v.Unreachable = s.Unreachable.String()
@@ -192,6 +199,7 @@ func standingView(s *standing.Shown) StandingOrder {
 	for _, g := range s.Lifts {
 		v.LiftsKeeps = append(v.LiftsKeeps, g.VMID)
 	}
+
 	v.RenewedBy = string(s.RenewedBy)
 	v.Role = o.Role
 	v.RequestedBy = o.RequestedBy
@@ -206,6 +214,7 @@ func standingView(s *standing.Shown) StandingOrder {
 	if !s.LastUsed.IsZero() {
 		v.LastUsed = s.LastUsed.UTC()
 	}
+
 	for _, c := range o.Classes {
 		v.Classes = append(v.Classes, string(c))
 	}

@@ -127,6 +127,7 @@ func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *Pr
 	if isOnSocket(r.Context()) && (!a.Identified() || len(r.Header.Values("Authorization")) == 0) {
 		return a.socketCaller(r)
 	}
+
 	// Browsers attach cookies and certificates automatically, whichever page triggers the request.
 	if !a.Identified() || len(r.Header.Values("Authorization")) == 0 {
 		if p := a.CheckPage(r); p != nil {
@@ -136,12 +137,13 @@ func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *Pr
 	if !a.Identified() {
 		return Caller{Name: localCaller, Scopes: Scopes(), By: ByNoCredential}, nil
 	}
+
 	c, p := a.identify(r)
 	if p != nil {
 		return Caller{}, p
 	}
 	if !slices.ContainsFunc(scopes, c.May) {
-		// People and scripts need another scope than agent, so don't suggest it.
+		// People and scripts need a scope other than agent, so don't suggest it.
 		scopes = slices.DeleteFunc(slices.Clone(scopes), func(s Scope) bool { return s == ScopeAgent })
 		return Caller{}, NewProblem(
 			http.StatusForbidden, ScopeMissing,
@@ -157,6 +159,7 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 	unknown := func(detail string) (Caller, *Problem) {
 		return Caller{}, NewProblem(http.StatusUnauthorized, Unauthorized, detail)
 	}
+
 	given := r.Header.Values("Authorization")
 	certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
 	if cookie := a.cookieOf(r); cookie != "" && len(given) == 0 {
@@ -164,6 +167,7 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 			return c, p
 		}
 	}
+
 	if len(given) == 0 && certified {
 		subject := r.TLS.VerifiedChains[0][0].Subject.String()
 		for _, c := range a.cfg.Clients {
@@ -177,6 +181,7 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 		}
 		return unknown(fmt.Sprintf("the client certificate has an unknown subject: %s", Clip(subject)))
 	}
+
 	if len(given) != 1 {
 		return unknown("send exactly one header Authorization: Bearer <token>")
 	}
@@ -184,6 +189,7 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 	if !strings.EqualFold(scheme, "bearer") || token == "" {
 		return unknown("the Authorization header must be: Bearer <token>")
 	}
+
 	found := a.findToken(token)
 	if found == nil && a.cfg.ReadTokens != nil {
 		a.cfg.ReadTokens()

@@ -53,6 +53,7 @@ func (a *Authenticator) SignInWithPasskey(r *http.Request, proof signin.Proof) (
 	if err != nil {
 		return "", Caller{}, a.passkeyProblem(ctx, err)
 	}
+
 	if a.cfg.ReadTokens != nil {
 		a.cfg.ReadTokens() // the token may have been revoked a moment ago
 	}
@@ -62,11 +63,13 @@ func (a *Authenticator) SignInWithPasskey(r *http.Request, proof signin.Proof) (
 			"this passkey can't sign in, because the access of "+key.Person+" was revoked or has expired. "+
 				"Make a new one with: writ invite "+key.Person)
 	}
+
 	own := rand.Text() + rand.Text() // 256 bits
 	id, until, err := a.cfg.Passkeys.SignIn(ctx, key, proof.Challenge, op.DigestOf([]byte(own)))
 	if err != nil {
 		return "", Caller{}, a.passkeyProblem(ctx, err)
 	}
+
 	a.log.Info("signed in to the web page with a passkey", "caller", t.Name, "from", r.RemoteAddr)
 	c = callerOfPasskey(t, id, until)
 	return a.newCookie(r, passkeyMark+id.String()+"."+own, c.Until), c, nil

@@ -72,12 +72,14 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 	if rest, ok := strings.CutPrefix(cookie, passkeyMark); ok {
 		return a.signedInWithPasskey(r, rest)
 	}
+
 	ended := sessionEnded()
 	digest, secret, _ := strings.Cut(cookie, ".")
 	var link op.Digest
 	if link.UnmarshalText([]byte(digest)) != nil {
 		return Caller{}, ended
 	}
+
 	t, _ := a.tokenOf(link)
 	if t == nil || t.hasExpired(a.now) || a.isOfRemoved(t) {
 		return Caller{}, ended
@@ -85,6 +87,7 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 	if p := requireOrigin(r); p != nil {
 		return Caller{}, p
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
 	session, err := a.cfg.SignIns.Find(ctx, link, op.DigestOf([]byte(secret)))
@@ -138,6 +141,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	refused := func(status int, reason, why string) (string, Caller, *Problem) {
 		return "", Caller{}, NewProblem(status, reason, why+". Create a new one with: writ token create YOU --web")
 	}
+
 	link := op.DigestOf([]byte(secret))
 	t, l := a.tokenOf(link)
 	if t == nil && a.cfg.ReadTokens != nil {
@@ -150,6 +154,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	if a.isOfRemoved(t) {
 		return refused(http.StatusUnauthorized, Unauthorized, removedText(t))
 	}
+
 	var otherUser string // set if a different person is signed in with this browser
 	if existing := a.cookieOf(r); existing != "" {
 		switch c, p := a.signedIn(r, existing); {
@@ -160,9 +165,11 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 			otherUser = c.Name
 		}
 	}
+
 	// Abs, because a clock that was set back must not extend the link's lifetime.
 	age := a.now().Sub(l.Made)
 	expired := age.Abs() > LinkLifetime || t.hasExpired(a.now)
+
 	sessionSecret := rand.Text() + rand.Text() // 256 bits
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
@@ -185,6 +192,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+otherUser+", and the link is for "+
 			t.Name+": to continue as "+t.Name+", sign out and open the link again")
 	}
+
 	a.log.Info("signed in to the web page", "caller", t.Name, "from", r.RemoteAddr)
 	c = callerOfLink(t, link, until)
 	return a.newCookie(r, link.String()+"."+sessionSecret, c.Until), c, nil

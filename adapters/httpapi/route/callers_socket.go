@@ -38,6 +38,7 @@ func isOnSocket(ctx context.Context) bool { return ctx.Value(socketKey{}) != nil
 func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 	c := Caller{Name: localCaller, Scopes: Scopes(), By: BySocket}
 	named, user := r.Header.Get(PersonHeader), r.Header.Get(UserHeader)
+
 	ctx := r.Context()
 	if !isChange(r) {
 		brief, cancel := context.WithTimeout(ctx, BriefRead)
@@ -48,6 +49,7 @@ func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 	if loginForm.MatchString(user) {
 		c.login = user
 	}
+
 	switch {
 	case err != nil && (named != "" || isChange(r)):
 		return Caller{}, faultProblem(r.Context(), a.log, "read the people of the policy", err)

@@ -145,6 +145,7 @@ func CheckScopes(scopes []Scope) error {
 func CheckCallers(tokens []Token, clients []CertificateClient) error {
 	names, taken := map[string]bool{}, errors.New("name: already used by another caller")
 	digests, subjects := map[op.Digest]bool{}, map[string]bool{}
+
 	for _, t := range tokens {
 		err := t.Check()
 		if err == nil && names[t.Name] {
@@ -161,6 +162,7 @@ func CheckCallers(tokens []Token, clients []CertificateClient) error {
 		}
 		names[t.Name] = true
 	}
+
 	for _, c := range clients {
 		err := c.Check()
 		switch {

@@ -77,18 +77,21 @@ func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventst
 			location, fmt.Errorf("the cursor's position must be a decimal number without sign or leading zeros"),
 		)
 	}
+
 	store, history, _ := strings.Cut(parts[1], historyMark)
 	if ledger := string(a.Ledger.LedgerID()); parts[0] != ledger || store != a.StoreName {
 		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, ForeignCursor, fmt.Sprintf(
 			"the cursor belongs to ledger %s in store %s, but this is ledger %s in store %s: start again with from=start",
 			Clip(parts[0]), Clip(parts[1]), ledger, a.StoreName))
 	}
+
 	if p == 0 {
 		return eventstore.Cursor{}, nil
 	}
 	if lost := a.checkHistory(history, eventstore.Position(p)); lost != nil {
 		return eventstore.Cursor{}, lost
 	}
+
 	at := eventstore.After(eventstore.Position(p))
 	switch known, err := a.Reaches(ctx, at); {
 	case err != nil:

@@ -129,12 +129,14 @@ func (b *LimitedListener) evictable() *Conn {
 			from[p.from]++
 		}
 	}
+
 	evictsBefore := func(p, q *Conn) bool {
 		if from[p.from] != from[q.from] {
 			return from[p.from] > from[q.from]
 		}
 		return p.lastActive.Before(q.lastActive)
 	}
+
 	var stranger, idle *Conn
 	for p := range b.open {
 		switch {
@@ -146,6 +148,7 @@ func (b *LimitedListener) evictable() *Conn {
 			idle = p
 		}
 	}
+
 	if idle != nil && strangers <= b.most/4 {
 		return idle
 	}
@@ -287,6 +290,7 @@ func (p *Conn) ThrottleAnonymous(w http.ResponseWriter, r *http.Request) {
 	if p == nil {
 		return
 	}
+
 	now := time.Now()
 	p.limiter.mu.Lock()
 	if earliest := now.Add(-anonymousBurst * anonymousPause); p.paced.Before(earliest) {
@@ -295,6 +299,7 @@ func (p *Conn) ThrottleAnonymous(w http.ResponseWriter, r *http.Request) {
 	p.paced = p.paced.Add(anonymousPause)
 	wait := p.paced.After(now)
 	p.limiter.mu.Unlock()
+
 	if wait {
 		pause := time.NewTimer(anonymousPause)
 		defer pause.Stop()
@@ -303,8 +308,9 @@ func (p *Conn) ThrottleAnonymous(w http.ResponseWriter, r *http.Request) {
 		case <-r.Context().Done():
 		}
 	}
+
 	if r.ProtoMajor > 1 {
-		// Otherwise it could be sent after EndAnonymous.
+		// Otherwise the response could be sent after EndAnonymous.
 		_ = http.NewResponseController(w).Flush()
 	}
 }

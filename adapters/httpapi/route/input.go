@@ -169,12 +169,14 @@ func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, 
 			"the body must be JSON, with the header Content-Type: "+strings.Join(kinds, " or "),
 		)
 	}
+
 	if enc := r.Header.Get("Content-Encoding"); enc != "" {
 		return nil, NewProblem(http.StatusUnsupportedMediaType, WrongMediaType, "the body must not be compressed")
 	}
 	if r.ContentLength > MaxBodyBytes {
 		return nil, tooLarge
 	}
+
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBodyBytes))
 	var timeout net.Error
 	switch {

@@ -119,6 +119,7 @@ func (a *Routes) Responses(body any, ok, bad map[int]string) map[string]*huma.Re
 			},
 		}
 	}
+
 	all := map[int]string{
 		421: "The service has no tokens, and the request is not addressed to a loopback address.",
 		422: "The request is invalid.",
