@@ -82,10 +82,12 @@ func (s *store) count(ctx context.Context, typ string, data []byte) {
 	case op.TypeLaunching, op.TypeTaskRunning, op.TypeFenced, op.TypeFenceReleased:
 		return // these have no metric
 	}
+
 	e, err := op.Decode(typ, data)
 	if err != nil {
 		return
 	}
+
 	class := string(op.HeaderOf(e).Class)
 	switch e := e.(type) {
 	case *op.Started:

@@ -68,6 +68,7 @@ func New(version string, now func() time.Time) *Metrics {
 		m.registry.MustRegister(v)
 		return v
 	}
+
 	m.started = counter("writ_ops_started_total", "Attempts that this process claimed by recording OpStarted.", "class")
 	m.ended = counter("writ_ops_ended_total",
 		"Attempts that this process ended, by result (succeeded, failed or voided), "+
@@ -79,24 +80,29 @@ func New(version string, now func() time.Time) *Metrics {
 		"writ_refusals_total",
 		"Submissions that the gate refused, including those that were not recorded individually.", "reason",
 	)
+
 	m.appends = histogram("writ_append_seconds",
 		"Duration of appends to the ledger, including group commit and fsync. "+
 			"outcome: ok, lost (another writer was first), invalid, unknown.",
 		appendBuckets, "outcome")
+
 	m.hostCalls = histogram("writ_host_call_seconds", "Duration of calls to the host, by call.", requestBuckets, "call")
 	m.hostErrors = counter("writ_host_errors_total",
 		"Calls to the host that failed. "+
 			"kind: definite (it started nothing), other-copy (ALARM), timeout, cancelled, "+
 			"unreachable, other.", "call", "kind")
+
 	m.requests = counter("writ_http_requests_total", "HTTP requests, by operation and status.", "operation", "status")
 	m.requestTimes = histogram(
 		"writ_http_request_seconds", "Duration of HTTP requests, including waits for ops and event streams.",
 		requestBuckets, "operation",
 	)
+
 	m.gateway = counter("writ_gateway_requests_total",
 		"Requests that the Proxmox VE gateway forwarded, by method and by the status that the client received.", "method", "status")
 	m.gatewayTimes = histogram("writ_gateway_request_seconds",
 		"Duration of forwarded requests, including the host's time and uploads. Consoles are excluded.", requestBuckets, "method")
+
 	m.left = counter(
 		"writ_subscribers_left_total",
 		"Subscribers that disconnected. why: gone, slow, stopping, unauthorized, unavailable.", "why",
@@ -108,10 +114,12 @@ func New(version string, now func() time.Time) *Metrics {
 		Name: "writ_bypassed_total", Help: "ALARM: guests, disks, pools and backups that were destroyed outside writ.",
 	})
 	m.subscribers = prometheus.NewGauge(prometheus.GaugeOpts{Name: "writ_subscribers", Help: "Subscribers that are following the ledger."})
+
 	build := prometheus.NewGaugeVec(
 		prometheus.GaugeOpts{Name: "writ_build_info", Help: "Always 1; the version is a label."}, []string{"version"},
 	)
 	build.WithLabelValues(version).Set(1)
+
 	m.startAtZero()
 	m.registry.MustRegister(m.contested, m.bypassed, m.subscribers, build,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -133,11 +133,13 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
+
 	now := s.m.now()
 	gauge(descQueueLimit, float64(s.QueueLimit))
 	gauge(descHalted, boolean(s.Engine.Suspended() != nil))
 	s.collectQueue(now, gauge)
 	s.collectUndecided(now, gauge)
+
 	if newest, err := s.ledgerPosition(); err == nil {
 		gauge(descPosition, float64(newest))
 	}
@@ -152,6 +154,7 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 			gauge(descKept, float64(kept))
 		}
 	}
+
 	if s.HostUsers != nil {
 		if size, most, tokens, known := s.HostUsers(); known {
 			gauge(descUsers, float64(size))
@@ -163,6 +166,7 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 		count, within, sum := s.Syncs()
 		ch <- prometheus.MustNewConstHistogram(descSyncs, count, sum, within)
 	}
+
 	for name, lag := range s.Views {
 		l := lag()
 		applied, _ := l.Applied.Position()
@@ -171,6 +175,7 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 		if !l.CaughtUp && l.Err == nil {
 			gauge(descBuilding, float64(applied), name)
 		}
+
 		streams, known := s.ViewFilters[name]
 		if !known {
 			streams = projections.OpStreams()
@@ -208,6 +213,7 @@ func (s *state) collectQueue(now time.Time, gauge func(*prometheus.Desc, float64
 	if err != nil {
 		return
 	}
+
 	states := map[op.State]int{op.StateStarted: 0, op.StateLaunching: 0, op.StateTaskRunning: 0}
 	corrupt, oldest := 0, time.Duration(0)
 	for _, it := range items {
@@ -221,6 +227,7 @@ func (s *state) collectQueue(now time.Time, gauge func(*prometheus.Desc, float64
 		states[it.State]++
 		oldest = max(oldest, now.Sub(it.Since))
 	}
+
 	for state, n := range states {
 		gauge(descInFlight, float64(n), state.String())
 	}

@@ -56,6 +56,7 @@ func (o openRequests) Collect(ch chan<- prometheus.Metric) {
 	if err != nil {
 		return
 	}
+
 	now := o.now()
 	counts := map[string]float64{needsApproval: 0, approved: 0}
 	oldest := make(map[string]time.Duration)
@@ -70,6 +71,7 @@ func (o openRequests) Collect(ch chan<- prometheus.Metric) {
 		counts[state]++
 		oldest[state] = max(oldest[state], now.Sub(all[i].MadeAt))
 	}
+
 	for state, count := range counts {
 		ch <- prometheus.MustNewConstMetric(descOpenRequests, prometheus.GaugeValue, count, state)
 		ch <- prometheus.MustNewConstMetric(descOldestRequest, prometheus.GaugeValue, oldest[state].Seconds(), state)
@@ -93,6 +95,7 @@ func (list recycleBin) Collect(ch chan<- prometheus.Metric) {
 	if err != nil {
 		return
 	}
+
 	counts := make(map[bin.State]float64)
 	held := make(map[string]int64)
 	for i := range guests {
@@ -106,6 +109,7 @@ func (list recycleBin) Collect(ch chan<- prometheus.Metric) {
 			held[storage] += size
 		}
 	}
+
 	for _, state := range bin.States() {
 		if state.Active() {
 			ch <- prometheus.MustNewConstMetric(descBinGuests, prometheus.GaugeValue, counts[state], string(state))

@@ -35,22 +35,26 @@ func (m *Metrics) startAtZero() {
 			}
 		}
 	}
+
 	for _, reason := range gate.Reasons() {
 		if allows := reason == gate.Benign || reason == gate.Signed || reason == gate.Standing; !allows {
 			m.refusals.WithLabelValues(string(reason))
 		}
 	}
+
 	for _, call := range []string{callFacts, callTask, callObserve, callLaunch, callFind, callFence, callProbe} {
 		for _, kind := range []string{"other-copy", "definite", "cancelled", "timeout", "unreachable", "other"} {
 			m.hostErrors.WithLabelValues(call, kind)
 		}
 	}
+
 	for _, outcome := range []string{"ok", "lost", "invalid", "unknown"} {
 		m.appends.WithLabelValues(outcome)
 	}
 	for _, why := range []string{"gone", "slow", "stopping", "unauthorized", "unavailable"} {
 		m.left.WithLabelValues(why)
 	}
+
 	// A client can get any status. These are the usual ones.
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
 		for _, status := range []string{"200", "400", "401", "403", "500", "502"} {
