@@ -129,6 +129,7 @@ func (t *ntfy) Send(ctx context.Context, n notice.Notice) error {
 	if n.Urgent() {
 		message.Priority = ntfyUrgent
 	}
+
 	var body []byte
 	var err error
 	fitting(cmp.Or(n.Text, n.Title), func(text string) bool { // ntfy would replace an empty message with "triggered"
@@ -140,6 +141,7 @@ func (t *ntfy) Send(ctx context.Context, n notice.Notice) error {
 	if err != nil {
 		return &notice.RefusedError{Why: "it can't be encoded as JSON: " + err.Error()}
 	}
+
 	header := map[string]string{"Content-Type": "application/json"}
 	if t.token != "" {
 		header["Authorization"] = "Bearer " + t.token

@@ -66,6 +66,7 @@ func (t *mailer) compose(n notice.Notice) (*mail.Msg, error) {
 	if err := msg.To(t.m.To); err != nil {
 		return nil, fmt.Errorf("to: %w", err)
 	}
+
 	msg.Subject(oneLine(n.Title))
 	if !n.At.IsZero() {
 		msg.SetDateWithValue(n.At)
@@ -76,6 +77,7 @@ func (t *mailer) compose(n notice.Notice) (*mail.Msg, error) {
 	if n.Urgent() {
 		msg.SetImportance(mail.ImportanceHigh)
 	}
+
 	text := []string{withoutLinks(n, n.Text)}
 	if n.Link != "" {
 		text = append(text, n.Link)
@@ -89,6 +91,7 @@ func (t *mailer) Send(ctx context.Context, n notice.Notice) error {
 	if err != nil {
 		return &notice.RefusedError{Why: err.Error()}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, sendTime)
 	defer cancel()
 	conn, err := t.m.Dial(ctx, "tcp", t.m.Server)
@@ -97,10 +100,12 @@ func (t *mailer) Send(ctx context.Context, n notice.Notice) error {
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+
 	client, err := t.client(ctx, conn)
 	if err != nil {
 		return err
 	}
+
 	err = client.DialAndSendWithContext(ctx, msg)
 	if err == nil || msg.IsDelivered() { // an error after the server has taken the mail doesn't matter
 		return nil
@@ -117,6 +122,7 @@ func (t *mailer) client(ctx context.Context, conn net.Conn) (*mail.Client, error
 	if helo == "" {
 		helo = ownName(ctx, conn.LocalAddr(), os.Hostname, net.DefaultResolver.LookupCNAME)
 	}
+
 	config := &tls.Config{ServerName: t.host, MinVersion: tls.VersionTLS12, RootCAs: t.m.CAs}
 	starttls := mail.TLSMandatory
 	plain, login := mail.SMTPAuthPlain, mail.SMTPAuthLogin
@@ -129,6 +135,7 @@ func (t *mailer) client(ctx context.Context, conn net.Conn) (*mail.Client, error
 	if t.port == 465 {
 		conn, starttls = tls.Client(conn, config), mail.TLSOpportunistic // without another STARTTLS
 	}
+
 	options := []mail.Option{
 		mail.WithPort(t.port), mail.WithTimeout(sendTime), mail.WithHELO(helo), mail.WithTLSPolicy(starttls), mail.WithTLSConfig(config),
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return conn, nil }),

@@ -55,6 +55,7 @@ func (p *poster) post(ctx context.Context, body string, header map[string]string
 	if p.gone.Load() {
 		return &notice.RefusedError{Why: p.address.Host + " answered 410 Gone before: configure the new address, and restart the service"}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, sendTime)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.address.String(), strings.NewReader(body))
@@ -65,11 +66,13 @@ func (p *poster) post(ctx context.Context, body string, header map[string]string
 	for name, value := range header {
 		req.Header.Set(name, value)
 	}
+
 	res, err := p.client.Do(req)
 	if err != nil {
 		return p.failed(err)
 	}
 	defer res.Body.Close()
+
 	said, _ := io.ReadAll(io.LimitReader(res.Body, 512))
 	answer := fmt.Sprintf("%s answered %s: %s", p.address.Host, res.Status, oneLine(string(said)))
 	switch {
@@ -83,6 +86,7 @@ func (p *poster) post(ctx context.Context, body string, header map[string]string
 	case permanent(res.StatusCode):
 		return &notice.RefusedError{Why: answer}
 	}
+
 	if wait := retryAfter(res.Header.Get("Retry-After"), cmp.Or(p.waitUnit, time.Second), time.Now()); wait > 0 {
 		return &notice.LaterError{Why: answer, Wait: wait}
 	}

@@ -90,6 +90,7 @@ func (s *syslog) Send(ctx context.Context, events []notice.Event) error {
 	defer s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, sendTime)
 	defer cancel()
+
 	err := s.connect(ctx)
 	if err == nil {
 		var text []byte
@@ -98,6 +99,7 @@ func (s *syslog) Send(ctx context.Context, events []notice.Event) error {
 				return err
 			}
 		}
+
 		conn := s.conn // the function can run after hangUp
 		defer context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now()) })()
 		_, err = conn.Write(text)
@@ -127,6 +129,7 @@ func (s *syslog) connect(ctx context.Context) error {
 			return nil
 		}
 	}
+
 	dialer := net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: syslogDead / 4, Interval: syslogDead / 4, Count: 3},
 		Control:         limitSilence,
@@ -135,6 +138,7 @@ func (s *syslog) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if s.tls != nil {
 		encrypted := tls.Client(conn, s.tls)
 		if err := encrypted.HandshakeContext(ctx); err != nil {
@@ -143,6 +147,7 @@ func (s *syslog) connect(ctx context.Context) error {
 		}
 		conn = encrypted
 	}
+
 	lost := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(io.Discard, conn) // collectors send nothing: this returns when the connection ends
