@@ -47,12 +47,14 @@ func (s *store) Append(
 	if err := check(stream, expected, events); err != nil {
 		return eventstore.Appended{}, err
 	}
+
 	fail := func(err error) (eventstore.Appended, error) {
 		return eventstore.Appended{}, fmt.Errorf("append %s at %s: %w", stream, expected, err)
 	}
 	if err := ctx.Err(); err != nil {
 		return fail(err)
 	}
+
 	r := newRequest(stream, expected, events)
 	select {
 	case <-s.closing: // checked first, because select chooses at random
@@ -68,6 +70,7 @@ func (s *store) Append(
 	case <-ctx.Done():
 		return fail(ctx.Err())
 	}
+
 	var ended error
 	select {
 	case o := <-r.answer:
@@ -78,6 +81,7 @@ func (s *store) Append(
 		ended = eventstore.ErrClosed // the committer never took the request, or it would have an answer
 	case <-s.fs.Halted():
 	}
+
 	if s.fs.Reason() != nil { // the committer may have taken the request
 		ended = s.halted()
 	}

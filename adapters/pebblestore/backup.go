@@ -20,11 +20,13 @@ func (s *store) Backup(ctx context.Context, dir string) (eventstore.Position, er
 	fail := func(err error) (eventstore.Position, error) {
 		return 0, fmt.Errorf("back up ledger %s to %s: %w", s.dir, dir, err)
 	}
+
 	done, err := s.reading(ctx)
 	if err != nil {
 		return fail(err)
 	}
 	defer done()
+
 	if !s.backups.TryLock() {
 		return fail(errors.New("another backup is running: wait until it ends"))
 	}
@@ -32,14 +34,17 @@ func (s *store) Backup(ctx context.Context, dir string) (eventstore.Position, er
 	if why := s.fs.Reason(); why != nil {
 		return fail(s.halted())
 	}
+
 	dir = s.disk.PathJoin(dir)
 	if err := s.checkTarget(dir); err != nil {
 		return fail(err)
 	}
+
 	end, err := s.backUp(ctx, dir)
 	if err == nil {
 		return end, nil
 	}
+
 	// If this fails, Open rejects what is left, because it has no marker.
 	if cleaned := s.disk.RemoveAll(dir); cleaned != nil {
 		err = errors.Join(err, fmt.Errorf("remove the incomplete backup: %w", cleaned))
@@ -74,6 +79,7 @@ func (s *store) backUp(ctx context.Context, dir string) (eventstore.Position, er
 	if err := s.copyTo(ctx, dir); err != nil {
 		return 0, err
 	}
+
 	// Opening the copy checks that it reaches this position.
 	if err := writeFile(s.disk, dir, endFile, fmt.Appendf(nil, "%d\n", least)); err != nil {
 		return 0, err
@@ -82,6 +88,7 @@ func (s *store) backUp(ctx context.Context, dir string) (eventstore.Position, er
 	if err != nil {
 		return 0, err
 	}
+
 	what, err := readFile(s.disk, s.disk.PathJoin(s.dir, markerFile))
 	if err != nil {
 		return 0, err
@@ -93,6 +100,7 @@ func (s *store) backUp(ctx context.Context, dir string) (eventstore.Position, er
 	if err := failstop.SyncDir(s.disk, s.disk.PathDir(dir)); err != nil {
 		return 0, err
 	}
+
 	s.log.Info("ledger backed up", "dir", s.dir, "to", dir, "position", uint64(end))
 	return end, nil
 }
@@ -124,11 +132,13 @@ func (s *store) compare(ctx context.Context, dir string) (end eventstore.Positio
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
+
 	end = c.shown().end
 	at := min(end, s.shown().end) // the copy may hold events that aren't durable here yet
 	if at == 0 {
 		return end, nil
 	}
+
 	ours, _, err := s.ledgerPage(ctx, at-1, at, eventstore.Filter{})
 	if err != nil {
 		return 0, err

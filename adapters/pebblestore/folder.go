@@ -85,6 +85,7 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 			dir,
 		)
 	}
+
 	b, err := readFile(disk, disk.PathJoin(dir, markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return marker{}, fmt.Errorf(
@@ -95,6 +96,7 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 	if err != nil {
 		return marker{}, fmt.Errorf("open ledger %s: %w", dir, err)
 	}
+
 	m, err := decodeMarker(b)
 	if err != nil {
 		return marker{}, &eventstore.CorruptError{

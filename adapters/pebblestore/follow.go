@@ -75,6 +75,7 @@ func (f *follower) run(ctx context.Context) error {
 				}
 				continue
 			}
+
 			select {
 			case <-now.changed:
 			case <-ctx.Done():
@@ -83,6 +84,7 @@ func (f *follower) run(ctx context.Context) error {
 			}
 			continue
 		}
+
 		page, reached, err := f.store.ledgerPage(ctx, f.at, now.end, f.filter)
 		for _, e := range page {
 			if ctx.Err() != nil {
@@ -95,6 +97,7 @@ func (f *follower) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		f.at, f.seen = reached, eventstore.After(reached)
 		if f.at-f.reported >= pageIndexEntries/4 && !f.report(eventstore.Notice{Kind: eventstore.Checkpoint, At: f.seen}) {
 			return nil
@@ -136,11 +139,13 @@ func (s *store) indexAfter(
 	if at, err = s.endOfGap(at); err != nil {
 		return nil, at, err
 	}
+
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: positionKey(at + 1), UpperBound: positionKey(end + 1)})
 	if err != nil {
 		return nil, at, translate(err, "")
 	}
 	defer it.Close()
+
 	reached = at
 	for ok, looked := it.First(), 0; ok && looked < pageIndexEntries && len(passing) < pageEvents; ok = it.Next() {
 		p, err := s.indexEntryAt(it, reached+1)
@@ -153,6 +158,7 @@ func (s *store) indexAfter(
 			passing = append(passing, p)
 		}
 	}
+
 	if err := it.Error(); err != nil {
 		return passing, reached, translate(err, "")
 	}
@@ -196,12 +202,14 @@ func (s *store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, er
 		return nil, translate(err, "")
 	}
 	defer it.Close()
-	// In the order of their keys, each table is opened once, and each stream's blocks are read once.
+
+	// Reading in key order opens each table once, and reads each stream's blocks once.
 	order := make([]int, len(entries))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(entries[a].stream, entries[b].stream), a-b) })
+
 	events = make([]eventstore.Recorded, len(entries))
 	var stream eventstore.StreamID
 	size := 0
@@ -215,11 +223,13 @@ func (s *store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, er
 			stream = entries[i].stream
 			it.SetBounds(boundsOf(stream))
 		}
+
 		e, damage := eventAt(it, entries[i])
 		if damage != nil {
 			events, err = events[:i], damage
 			continue
 		}
+
 		events[i], size = e, size+len(e.Data)+len(e.Metadata)
 		for last := len(events) - 1; size > pageBytes && last > 0; last-- {
 			size -= len(events[last].Data) + len(events[last].Metadata)

@@ -71,6 +71,7 @@ func (im *importer) add(e eventstore.Recorded) error {
 	if t := e.RecordedAt; t.UnixNano() < 0 || t.Year() > 2261 {
 		return fmt.Errorf("%s: its time is %s, but must be between 1970 and 2262", at, t)
 	}
+
 	next, err := im.next(e.Stream)
 	if err != nil {
 		return fmt.Errorf("%s: %w", at, err)
@@ -78,15 +79,18 @@ func (im *importer) add(e eventstore.Recorded) error {
 	if e.Revision != next {
 		return fmt.Errorf("%s: the stream's next revision is %d", at, next)
 	}
+
 	if skipped := uint64(e.Position - im.end - 1); skipped > 0 {
 		key := positionKey(im.end + 1)
 		_ = im.batch.Set(key, encodeLocation(key, "", eventstore.Revision(skipped)), nil)
 		im.gaps++
 	}
+
 	putEvent(im.batch, e)
 	im.ends[e.Stream] = e.Revision
 	im.events++
 	im.end = e.Position
+
 	if im.batch.Count() < 2*importChunk && im.batch.Len() < maxGroupBytes {
 		return nil
 	}

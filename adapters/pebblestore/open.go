@@ -73,6 +73,7 @@ func create(dir string, ledger eventstore.LedgerID, o Options, fill func(*pebble
 	if err := checkEmpty(o.FS, dir); err != nil {
 		return err
 	}
+
 	// The ledger holds complete writs, so only its owner may read it.
 	if err := o.FS.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -82,6 +83,7 @@ func create(dir string, ledger eventstore.LedgerID, o Options, fill func(*pebble
 	if err != nil {
 		return err
 	}
+
 	err = g.UnlessHalted(func() error {
 		if err := fill(db); err != nil {
 			return err
@@ -90,13 +92,15 @@ func create(dir string, ledger eventstore.LedgerID, o Options, fill func(*pebble
 		return db.Set(metaKey("ledger"), []byte(ledger), pebble.Sync)
 	})
 	if err = errors.Join(err, g.ReleaseRemovals()); err != nil {
-		// Not closed: closing would write more.
+		// Don't close the database, because that would write more.
 		g.Halt(err)
 		return errors.Join(err, g.Unlock())
 	}
+
 	if err := g.UnlessHalted(db.Close); err != nil {
 		return errors.Join(err, g.Unlock())
 	}
+
 	// Write the marker last: without it the folder isn't a ledger.
 	m := marker{format: formatVersion, oldestWriter: formatVersion, ledger: ledger}
 	return writeFile(o.FS, dir, markerFile, m.encode())
@@ -167,6 +171,7 @@ func (s *store) start(ctx context.Context, o Options) (unread []table, err error
 		o.CheckAtOpen = math.MaxInt64
 		s.log.Warn("ledger: damage was found earlier, checking everything", "dir", s.dir, "found", noted)
 	}
+
 	keys, unread, err := s.checkTables(ctx, o.CheckAtOpen)
 	if err == nil {
 		err = s.checkComplete(ctx, keys, noted != "")
@@ -174,6 +179,7 @@ func (s *store) start(ctx context.Context, o Options) (unread []table, err error
 	if err != nil {
 		return nil, err
 	}
+
 	// Now the files that the manifest doesn't name may be deleted.
 	if err := errors.Join(s.fs.ReleaseRemovals(), s.fs.Reason()); err != nil {
 		return nil, err
@@ -184,12 +190,14 @@ func (s *store) start(ctx context.Context, o Options) (unread []table, err error
 			return nil, err
 		}
 	}
+
 	if err := s.writeEnd(); err != nil {
 		return nil, err
 	}
 	if err := writeFile(s.disk, s.dir, ownerFile, ownerText(o.Clock())); err != nil {
 		return nil, err
 	}
+
 	s.log.Info("ledger opened", "ledger", s.ledger, "dir", s.dir, "position", uint64(s.end))
 	return unread, nil
 }
@@ -209,6 +217,7 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 	merging := newCompactionScheduler(g, o)
 	merging.listen(p.EventListener)
 	p.Experimental.CompactionScheduler = merging
+
 	opened := make(chan *pebble.DB, 1)
 	err := g.UnlessHalted(func() error {
 		db, err := openWithinCache(dir, p)
@@ -218,6 +227,7 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 	if err == nil {
 		return <-opened, nil
 	}
+
 	g.Halt(err)
 	var broken *fs.PathError
 	if lockErr := g.LockError(); lockErr != nil && !errors.As(lockErr, &broken) {
@@ -257,6 +267,7 @@ func (s *store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 			),
 		}
 	}
+
 	if s.end, err = s.lastPosition(); err != nil {
 		return err
 	}
@@ -276,6 +287,7 @@ func (s *store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 			),
 		}
 	}
+
 	// Keys are written once and never removed, so their number follows from the end.
 	if keys == s.imported.keysUpTo(s.end) && !every {
 		return nil
@@ -316,11 +328,13 @@ func (s *store) Close() error {
 		close(s.closing)
 	}
 	s.mu.Unlock()
+
 	select {
 	case <-s.stopped:
 	case <-s.fs.Halted(): // the committer may never return
 	}
 	<-s.scrubbed
+
 	s.life.Lock()
 	defer s.life.Unlock()
 	s.closed = true
@@ -328,7 +342,8 @@ func (s *store) Close() error {
 		// Pebble may hold its own locks for ever, so it can't be closed.
 		return errors.Join(fmt.Errorf("close ledger %s: it had stopped: %w", s.dir, why), s.fs.Unlock())
 	}
-	// Before the lock is released, or this could remove the next owner's file.
+
+	// Remove the file before releasing the lock. Afterwards it could be the next owner's.
 	err := s.disk.Remove(s.disk.PathJoin(s.dir, ownerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil

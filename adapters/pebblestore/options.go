@@ -112,6 +112,7 @@ func pebbleOptions(o Options, g *failstop.FS) *pebble.Options {
 			},
 		},
 	}
+
 	// Ops have random names, so each flushed table overlaps all others of its level. With
 	// pebble's own threshold of 4, compactions take some 7 percent more of the processor time
 	// of a busy ledger.
@@ -120,6 +121,7 @@ func pebbleOptions(o Options, g *failstop.FS) *pebble.Options {
 	// Otherwise many reads, as for a rebuild of the views, make pebble rewrite the whole ledger to merge a few small tables.
 	p.Experimental.ReadSamplingMultiplier = -1
 	p.LBaseMaxBytes = baseLevelBytes
+
 	for i := range p.TargetFileSizes {
 		p.TargetFileSizes[i] = 64 << 20 // large, because opening checks every table
 	}

@@ -142,11 +142,13 @@ func (s *store) head(stream eventstore.StreamID, end eventstore.Position) (event
 	if found, err := has(filtered, stream, 0); err != nil || !found {
 		return eventstore.Recorded{}, cmp.Or(err, eventstore.ErrStreamNotFound)
 	}
+
 	it, err := s.events(stream)
 	if err != nil {
 		return eventstore.Recorded{}, err
 	}
 	defer it.Close()
+
 	for ok := it.Last(); ok; ok = it.Prev() {
 		e, err := decodeValue(it)
 		if err != nil || e.Position <= end {
@@ -186,6 +188,7 @@ func (s *store) ReadStream(
 				}
 				next, last = e.Revision+1, e.Position
 			}
+
 			if err != nil {
 				yield(eventstore.Recorded{}, fmt.Errorf("read %s: %w", stream, err))
 				return
@@ -204,17 +207,20 @@ func (s *store) streamPage(
 		return nil, false, err
 	}
 	defer done()
+
 	end := s.shown().end
 	if last == 0 {
 		if err := s.exists(stream, end); err != nil {
 			return nil, false, err
 		}
 	}
+
 	it, err := s.events(stream)
 	if err != nil {
 		return nil, false, err
 	}
 	defer it.Close()
+
 	size := 0
 	for ok := it.SeekGE(eventKey(stream, next)); ok; ok = it.Next() {
 		e, err := decodeValue(it)
@@ -228,6 +234,7 @@ func (s *store) streamPage(
 			return page, false, &eventstore.CorruptError{Stream: stream, Why: fmt.Sprintf(
 				"revision %d at position %d follows position %d, want revision %d", e.Revision, e.Position, last, next)}
 		}
+
 		page = append(page, e)
 		next, last = e.Revision+1, e.Position
 		size += len(e.Data) + len(e.Metadata)

@@ -108,6 +108,7 @@ func decodeEvent(key, value []byte) (eventstore.Recorded, error) {
 	if err != nil {
 		return eventstore.Recorded{}, &eventstore.CorruptError{Why: err.Error()}
 	}
+
 	corrupt := func(why string) (eventstore.Recorded, error) {
 		return eventstore.Recorded{}, &eventstore.CorruptError{Stream: stream, Why: fmt.Sprintf("revision %d: %s", revision, why)}
 	}
@@ -120,6 +121,7 @@ func decodeEvent(key, value []byte) (eventstore.Recorded, error) {
 	if value[0] != recordVersion {
 		return corrupt(fmt.Sprintf("its record has version %d, this program reads version %d", value[0], recordVersion))
 	}
+
 	e := eventstore.Recorded{
 		Stream:     stream,
 		Revision:   revision,
@@ -127,6 +129,7 @@ func decodeEvent(key, value []byte) (eventstore.Recorded, error) {
 		ID:         eventstore.EventID(value[idAt:typeAt]),
 		RecordedAt: time.Unix(0, int64(binary.BigEndian.Uint64(value[timeAt:]))).UTC(),
 	}
+
 	rest := bytes.Clone(value[typeAt:])
 	var eventType []byte
 	if eventType, rest, err = cut(rest); err != nil {

@@ -41,7 +41,7 @@ func (s *store) checkTables(ctx context.Context, upTo int64) (keys uint64, unrea
 	return keys, tables[whole:], nil
 }
 
-// scrub checks the tables that Open hasn't, until the store is closed. If damage is found,
+// scrub checks the tables that Open hasn't fully checked, until the store is closed. If damage is found,
 // by scrub or by anything else, it writes damageFile, so that a new process doesn't
 // continue until it reads the same block.
 func (s *store) scrub(unread []table) {
@@ -54,6 +54,7 @@ func (s *store) scrub(unread []table) {
 			s.log.Warn("ledger: can't check a table", "err", err)
 		}
 	}
+
 	select {
 	case <-s.closing:
 	case <-s.fs.Halted():
@@ -63,6 +64,7 @@ func (s *store) scrub(unread []table) {
 	if !errors.As(why, &corrupt) {
 		return
 	}
+
 	s.log.Error("ledger damaged: it takes no more appends; restore the folder from a backup", "dir", s.dir, "err", why)
 	// Without the file, the next process finds the damage when it reads or scrubs the block.
 	if err := writeFile(s.disk, s.dir, damageFile, fmt.Appendf(nil, "%s %s\n", time.Now().UTC().Format(time.RFC3339), why)); err != nil {
@@ -174,6 +176,7 @@ func (s *store) check(ctx context.Context, t table, whole bool, pause func(bytes
 	damaged := func(err error) error {
 		return &eventstore.CorruptError{Why: fmt.Sprintf("table %s: %s", t.path, err)}
 	}
+
 	file, err := s.disk.Open(t.path)
 	if err != nil {
 		return 0, err
@@ -182,12 +185,14 @@ func (s *store) check(ctx context.Context, t table, whole bool, pause func(bytes
 	if err != nil {
 		return 0, errors.Join(err, file.Close())
 	}
+
 	// From here on, read errors count as damage.
 	r, err := sstable.NewReader(ctx, readable, s.readTables)
 	if err != nil {
 		return 0, errors.Join(damaged(err), readable.Close())
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+
 	properties, err := r.ReadPropertiesBlock(ctx, nil)
 	if err != nil {
 		return 0, damaged(err)
@@ -197,6 +202,7 @@ func (s *store) check(ctx context.Context, t table, whole bool, pause func(bytes
 			return 0, damaged(err)
 		}
 	}
+
 	if !whole {
 		return properties.NumEntries, nil
 	}

@@ -62,11 +62,13 @@ func (s *store) verifyPlaces(ctx context.Context, end eventstore.Position) (n ui
 		return 0, translate(err, "")
 	}
 	defer it.Close()
+
 	events, err := s.lookUp()
 	if err != nil {
 		return 0, err
 	}
 	defer events.Close()
+
 	at := eventstore.Position(0)
 	for ok := it.First(); ok; ok = it.Next() {
 		if err := ctx.Err(); err != nil {
@@ -82,6 +84,7 @@ func (s *store) verifyPlaces(ctx context.Context, end eventstore.Position) (n ui
 		}
 		at = p.last
 	}
+
 	if err := it.Error(); err != nil {
 		return n, translate(err, "")
 	}
@@ -98,6 +101,7 @@ func (s *store) verifyStreams(ctx context.Context, end eventstore.Position) (n u
 		return 0, translate(err, "")
 	}
 	defer it.Close()
+
 	var before eventstore.Recorded
 	for ok := it.First(); ok; ok = it.Next() {
 		if err := ctx.Err(); err != nil {
@@ -110,6 +114,7 @@ func (s *store) verifyStreams(ctx context.Context, end eventstore.Position) (n u
 		if e.Position > end {
 			continue // appended meanwhile
 		}
+
 		want, from := eventstore.Revision(0), eventstore.Position(0)
 		if n > 0 && e.Stream == before.Stream {
 			want, from = before.Revision+1, before.Position
@@ -123,6 +128,7 @@ func (s *store) verifyStreams(ctx context.Context, end eventstore.Position) (n u
 				),
 			}
 		}
+
 		before = e
 		n++
 	}
