@@ -97,12 +97,14 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := prepare(o.FS, dir); err != nil {
 		return nil, fmt.Errorf("open views %s: %w", dir, err)
 	}
+
 	in := o.FS.PathJoin(dir, databaseIn)
 	h := failstop.New(o.FS, in)
 	h.OnHalt = func(why error) { o.Logger.Error("views stopped", "err", why) }
 	if err := h.ReleaseRemovals(); err != nil { // none is held yet, and none will be
 		return nil, err
 	}
+
 	var db *pebble.DB
 	err := unlessHalted(h, func() (err error) {
 		db, err = pebble.Open(in, pebbleOptions(o, h))
@@ -116,6 +118,7 @@ func Open(dir string, o Options) (*Store, error) {
 	case h.Reason() != nil:
 		return nil, errors.Join(fmt.Errorf("open views %s: the disk refused a write: %v", dir, err), h.Unlock())
 	}
+
 	// Not %w, to hide pebble's error types.
 	err = fmt.Errorf("open views %s: %v: delete the folder, the views are built again from the ledger", dir, err)
 	return nil, errors.Join(err, h.Unlock())
@@ -139,6 +142,7 @@ func prepare(disk vfs.FS, dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	marker, next := disk.PathJoin(dir, markerFile), disk.PathJoin(dir, markerFile+".next")
 	text, err := readFile(disk, marker)
 	switch {
@@ -151,12 +155,14 @@ func prepare(disk vfs.FS, dir string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
+
 	for _, name := range names {
 		// A crash during prepare can leave this file.
 		if name != markerFile+".next" {
 			return fmt.Errorf("it holds %q and is not a folder of views: use another one, or an empty one", name)
 		}
 	}
+
 	if err := makeFolder(disk, dir); err != nil {
 		return err
 	}
@@ -170,6 +176,7 @@ func prepare(disk vfs.FS, dir string) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+
 	if err := disk.Rename(next, marker); err != nil {
 		return err
 	}
@@ -227,15 +234,18 @@ func pebbleOptions(o Options, h *failstop.FS) *pebble.Options {
 			},
 		},
 	}
+
 	// Many keys are random, so each compaction rewrites most of the next level. With pebble's own thresholds, that work grows
 	// faster than the ledger during a rebuild. Tables that are scanned often are still merged early.
 	p.L0CompactionThreshold = 40
 	p.L0StopWritesThreshold = 80
+
 	for i := range p.Levels {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
 	// Pebble's Get doesn't use the filters of the lowest level.
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy
+
 	// The same as pebble's own scheduler, but without a ticker that wakes up ten times a second. Only
 	// several compactions at a time need the ticker.
 	p.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()

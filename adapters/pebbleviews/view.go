@@ -99,11 +99,13 @@ func (v *view) ScanFrom(ctx context.Context, prefix, from string) iter.Seq2[proj
 			if bytes.Compare(lower, upper) >= 0 {
 				return nil // from is after all keys with the prefix
 			}
+
 			it, err := v.reader(db).NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 			if err != nil {
 				return own(err)
 			}
 			defer func() { err = errors.Join(err, own(it.Close())) }()
+
 			for ok := it.First(); ok; ok = it.Next() {
 				if err := ctx.Err(); err != nil {
 					return err
