@@ -120,12 +120,14 @@ func (h *Host) NeverStarted(ctx context.Context, seen op.Observed, madeBy string
 	if err != nil {
 		return false, nil, err
 	}
+
 	id := strconv.Itoa(seen.VMID)
 	never = true
 	for node, online := range nodes {
 		if !online {
 			return false, nil, nil
 		}
+
 		rows := 0
 		reaches, err := h.EachTask(ctx, node, int64(made.Start), func(_ inventory.TaskRow, u api.UPID) {
 			rows++
@@ -144,6 +146,7 @@ func (h *Host) NeverStarted(ctx context.Context, seen op.Observed, madeBy string
 			return false, nil, err
 		}
 	}
+
 	slices.Sort(others)
 	return never, slices.Compact(others), nil
 }

@@ -117,16 +117,19 @@ func (c *Config) check() error {
 			return api.FieldError("Nodes", "%w", err)
 		}
 	}
+
 	if !tokenForm.MatchString(c.TokenID) {
 		return api.FieldError("TokenID", "%q is not the full name of an API token, user@realm!name", api.Clip(c.TokenID))
 	}
 	if !api.ValidSecret(string(c.Secret)) {
 		return api.FieldError("Secret", "empty, or holds a character that no token's secret has")
 	}
+
 	if len(c.Fingerprints) > 0 && len(c.CAPEM) > 0 {
 		return api.FieldError("Fingerprints",
 			"can't be combined with a certificate authority: only the pinned certificate is checked")
 	}
+
 	if err := c.checkService(); err != nil {
 		return err
 	}
@@ -140,6 +143,7 @@ func (c *Config) checkService() error {
 	c.RolePrefix = cmp.Or(c.RolePrefix, DefaultRolePrefix)
 	c.AttemptRole = cmp.Or(c.AttemptRole, c.RolePrefix+"Attempt")
 	c.AttemptLease = cmp.Or(c.AttemptLease, DefaultAttemptLease)
+
 	switch {
 	case !roleForm.MatchString(c.RolePrefix) || strings.HasPrefix(strings.ToUpper(c.RolePrefix), "PVE"):
 		return api.FieldError("RolePrefix",

@@ -35,6 +35,7 @@ func (h *Host) Enrol(ctx context.Context, target op.Target) (Enrolment, error) {
 	if err != nil {
 		return Enrolment{}, err
 	}
+
 	for range markTries {
 		at, err := h.Locate(ctx, target.Node, g)
 		if err != nil {
@@ -43,10 +44,12 @@ func (h *Host) Enrol(ctx context.Context, target op.Target) (Enrolment, error) {
 		if !at.Found {
 			return Enrolment{}, fmt.Errorf("enrol %s: there is no such guest", target)
 		}
+
 		seen := at.Config.Seen
 		if seen.WritID != "" {
 			return Enrolment{Node: seen.Node, WritID: seen.WritID, Already: true}, nil
 		}
+
 		id, err := h.mark(ctx, at.Config, g)
 		if inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, seen.Node, g) {
 			continue // it has changed since the read

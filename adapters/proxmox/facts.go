@@ -22,6 +22,7 @@ func (h *Host) Facts(ctx context.Context, target op.Target) (op.Facts, error) {
 		}
 		return f, nil
 	}
+
 	g, err := inventory.GuestOf(target)
 	if err != nil {
 		return op.Facts{}, err
@@ -33,6 +34,7 @@ func (h *Host) Facts(ctx context.Context, target op.Target) (op.Facts, error) {
 	if !at.Found {
 		return op.Facts{}, nil
 	}
+
 	c := at.Config
 	f := op.Facts{Found: true, Node: c.Seen.Node, Name: c.Seen.Name, Tags: c.Tags}
 	err = inventory.Together(
@@ -93,6 +95,7 @@ func (h *Host) nonGuestFacts(ctx context.Context, t op.Target) (op.Facts, error)
 	if _, listed := state.Online[t.Node]; !listed {
 		return op.Facts{}, nil
 	}
+
 	f := op.Facts{Found: true, Node: t.Node}
 	switch {
 	case t.Volume != "":

@@ -25,20 +25,23 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 	if !seen.Found {
 		return host.Backup{}, errors.New("there is no such guest any more")
 	}
+
 	storages, err := h.Storages(ctx)
 	if err != nil {
 		return host.Backup{}, err
 	}
-	// People have disabled the others on purpose, so those don't count as unreadable.
+	// Storages are disabled on purpose, so a disabled one doesn't count as unreadable.
 	storages = slices.DeleteFunc(storages, func(s inventory.Storage) bool { return bool(s.Disabled) })
 	all, unseen, err := h.BackupsOf(ctx, seen.Node, seen.VMID, storages)
 	if err != nil {
 		return host.Backup{}, err
 	}
+
 	lacks, unreadable := "", []string(nil)
 	for _, u := range unseen {
 		unreadable = append(unreadable, "the backups "+u.Where+" can't be listed: "+u.Why)
 	}
+
 	for _, b := range candidates(all, q) {
 		if b.NameOnly != "" {
 			unreadable = append(unreadable, api.Clip(b.VolID)+" can't be read: "+b.NameOnly)
@@ -52,10 +55,12 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 		if !isBackupOf(seen, archive) {
 			continue
 		}
+
 		found := &op.BackupSeen{
 			ID: b.VolID, Began: startTimeOf(b), Verified: b.Verification.State == "ok", Protected: q.Protect && bool(b.Protected),
 			Volumes: restorable(config, archive),
 		}
+
 		var fault op.Obstacle
 		switch missing := missingIn(found, q.Volumes, config); {
 		case b.Verification.State != "" && !found.Verified:
@@ -72,6 +77,7 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 		}
 		lacks = cmp.Or(lacks, api.Clip(b.VolID)+" "+fault.Text)
 	}
+
 	if len(unreadable) > 0 {
 		return host.Backup{}, errors.New(strings.Join(unreadable, "; "))
 	}

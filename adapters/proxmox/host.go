@@ -34,6 +34,7 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("configure proxmox: %w", err)
 	}
+
 	tlsConf, err := api.TLSConfig(c.CAPEM, c.Fingerprints)
 	if err != nil {
 		return nil, fmt.Errorf("configure proxmox: %w", err)
@@ -45,6 +46,7 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure proxmox: %w", err)
 	}
+
 	cluster := inventory.NewCluster(client)
 	var service *access.ServiceUser
 	if c.ServiceUser != "" {
@@ -54,10 +56,12 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	if c.ForSigner {
 		cluster.Signer = new(inventory.Signer)
 	}
+
 	l := executor.NewLauncher(&executor.Connection{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
 	l.Digest = func(ctx context.Context, a host.Attempt, seen op.Observed) (string, error) {
 		return planDigest(ctx, cluster, a, seen)
 	}
+
 	return &Host{
 		Cluster:  cluster,
 		Access:   &access.Reader{Cluster: cluster, Service: service, RolePrefix: c.RolePrefix},

@@ -40,12 +40,14 @@ func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]o
 	if err != nil || !seen.Found {
 		return nil, err
 	}
+
 	var held []op.VolumeSeen
 	for _, id := range seen.Volumes {
 		if strings.HasPrefix(id, storage+":") {
 			held = append(held, op.VolumeSeen{ID: id})
 		}
 	}
+
 	all, err := h.Storages(ctx)
 	if err != nil {
 		return nil, err
@@ -55,6 +57,7 @@ func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]o
 	if err == nil && len(unseen) > 0 {
 		err = fmt.Errorf("the backups %s can't be listed: %s", unseen[0].Where, unseen[0].Why)
 	}
+
 	for _, b := range backups {
 		held = append(held, op.VolumeSeen{ID: b.VolID, Content: b.Content, Protected: bool(b.Protected)})
 	}

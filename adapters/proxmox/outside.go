@@ -59,16 +59,19 @@ func (h *Host) TasksAfter(ctx context.Context, node string, after *outside.Mark)
 		}
 		return outside.Tasks{Last: markOf(rows[0])}, nil
 	}
+
 	rows, complete, err := h.EndedAfter(ctx, node, after.UPID)
 	if err != nil {
 		return outside.Tasks{}, err
 	}
+
 	t := outside.Tasks{Read: len(rows), Forgot: !complete}
 	if len(rows) > 0 {
 		t.Last, t.From = markOf(rows[0]), markOf(rows[len(rows)-1]).Ended
 	} else if complete {
 		t.Last = *after
 	}
+
 	for _, row := range slices.Backward(rows) {
 		task, matters, err := h.destroyedBy(ctx, row)
 		if err != nil {
@@ -123,15 +126,18 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 	if err != nil {
 		return t, false, nil //nolint:nilerr // a line of the list that was cut off
 	}
+
 	t = outside.Task{UPID: row.UPID, User: u.User, Target: op.Target{Node: u.Node}, Began: u.StartTime(), Ended: markOf(row).Ended}
 	if row.Status != "OK" && !strings.HasPrefix(row.Status, "WARNINGS: ") {
 		t.Failed = api.Clip(row.Status)
 	}
+
 	guest := func(typ op.GuestType) (outside.Task, bool, error) {
 		vmid, err := strconv.Atoi(u.ID)
 		t.Target.Guest = &op.Guest{Type: typ, VMID: vmid}
 		return t, err == nil, nil
 	}
+
 	if kind := cephPools[u.Type]; kind != "" {
 		t.Target.Pool = &op.Pool{Kind: kind, Name: u.ID}
 		return t, true, nil
@@ -140,6 +146,7 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 		t.Moves = true
 		return guest(typ)
 	}
+
 	d, known := destroyers()[u.Type]
 	if !known {
 		return t, false, nil
@@ -147,6 +154,7 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 	if t.Failed != "" && d.changedNothing(row.Status) {
 		return t, false, nil
 	}
+
 	t.Restores = d.class == op.RestoreOverwrite
 	switch d.kind {
 	case class.VM:

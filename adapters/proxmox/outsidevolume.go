@@ -34,6 +34,7 @@ func (h *Host) deletedVolume(ctx context.Context, u api.UPID, status string) (st
 	if u.ID == "" || refused {
 		return "", nil
 	}
+
 	lines, _ := h.TaskLog(ctx, u.String())
 	for _, line := range lines {
 		m := removedVolume.FindStringSubmatch(line)
@@ -50,6 +51,7 @@ func (h *Host) deletedVolume(ctx context.Context, u api.UPID, status string) (st
 		}
 		return m[1], ctx.Err()
 	}
+
 	if !owned {
 		return "", ctx.Err() // probably an ISO image or a template
 	}
@@ -82,6 +84,7 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 	if deletion.User != "root@pam" {
 		return false
 	}
+
 	state, err := h.QuorateState(ctx)
 	if err != nil {
 		return false
@@ -90,6 +93,7 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 	if err != nil {
 		return false
 	}
+
 	at := deletion.StartTime().Unix()
 	for node, on := range state.Online {
 		if !on || node == deletion.Node {
@@ -101,12 +105,14 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 			if err != nil {
 				continue
 			}
+
 			began := u.StartTime().Unix()
 			beganLater := began > at+maxNodeClockSkew
 			endedEarlier := row.End != nil && int64(*row.End) < at-maxNodeClockSkew
 			if beganLater || endedEarlier {
 				continue
 			}
+
 			lines, _ := h.TaskLog(ctx, row.UPID)
 			log := strings.Join(lines, "\n")
 			copiedHere := strings.Contains(log, " to node '"+deletion.Node+"'") && copied.MatchString(log)

@@ -43,6 +43,7 @@ func (h *Host) listZFS(ctx context.Context, node string) {
 	if time.Since(last.at) < listZFSEvery {
 		return
 	}
+
 	list := zfsList{volumes: make(map[string][]string)}
 	storages, _ := h.Storages(ctx) // without a list, every deletion counts as a loss
 	for _, s := range storages {
@@ -57,6 +58,7 @@ func (h *Host) listZFS(ctx context.Context, node string) {
 		}
 	}
 	list.at = time.Now()
+
 	h.zfs.mu.Lock()
 	defer h.zfs.mu.Unlock()
 	if h.zfs.ofNode == nil {
@@ -77,6 +79,7 @@ func (h *Host) wasNoDataset(ctx context.Context, deletion api.UPID, volid string
 		if slices.Contains(volumes, datasetOf(volid)) {
 			return false
 		}
+
 		age := deletion.StartTime().Sub(list.at)
 		isShortlyBefore := age > maxNodeClockSkew*time.Second && age < maxZFSListAge
 		if known && isShortlyBefore {
@@ -86,7 +89,8 @@ func (h *Host) wasNoDataset(ctx context.Context, deletion api.UPID, volid string
 	if !listed || h.WouldList(ctx, deletion.Node, storage, name) != nil {
 		return false
 	}
-	// The guest may have got the volume since the list.
+
+	// The volume may have been added to the guest after the list was read.
 	at, found, err := h.FindVMID(ctx, op.Target{Volume: volid}.Owner())
 	if err != nil || !found {
 		return err == nil

@@ -40,6 +40,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if err := in.Check(); err != nil {
 		return op.Plan{}, fmt.Errorf("plan: %w", err)
 	}
+
 	seen, err := h.observe(ctx, in)
 	unsettled, half := errors.AsType[*inventory.UnsettledError](err)
 	if half {
@@ -48,6 +49,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if err != nil {
 		return op.Plan{}, fmt.Errorf("plan: %w", err)
 	}
+
 	p.Target = in.Target.Clone()
 	p.Obstacles = host.Obstacles(in, seen)
 	if half {
@@ -57,10 +59,12 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if lacks := op.Because(h.LacksIdentity(ctx, in, seen)); lacks.Exists() {
 		p.Obstacles = append(p.Obstacles, op.Obstaclef("identity", "%s", lacks))
 	}
+
 	if !seen.Found {
 		p.Unknown = []op.PlanGap{noTargetGap}
 		return p, nil
 	}
+
 	p.Target.Node, p.Name = seen.Node, seen.Name
 	l := &planner{host: h.Cluster, in: in, seen: seen, plan: &p}
 	if half {
@@ -73,6 +77,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 		l.noteStop()
 		l.readRemaining(ctx)
 	}
+
 	if in.About().Expects == class.SnapshotThere && seen.Snapshot == nil {
 		p.Unknown = append(p.Unknown, noTargetGap)
 	}
@@ -124,12 +129,13 @@ func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 	readers.Wait()
 }
 
-// readGuestAhead makes the slow reads of a removal side by side, if the look has the guest already. The read that needs an answer
-// reports any error.
+// readGuestAhead runs the slow reads of a removal in parallel, if the look has already read the guest. It ignores errors, because
+// the later read that needs the answer reports them.
 func (h *Host) readGuestAhead(ctx context.Context, t op.Target, awaitLists func()) {
 	if t.Guest == nil || !api.HasRead(ctx, h.At(t.Node), api.GuestPath(t.Node, *t.Guest)+"/config") {
 		return
 	}
+
 	seen, config, err := h.ReadGuestConfig(ctx, t)
 	if err != nil || !seen.Found {
 		return
@@ -138,6 +144,7 @@ func (h *Host) readGuestAhead(ctx context.Context, t op.Target, awaitLists func(
 		go func() { _, _ = h.VolumesOf(ctx, seen.Node, op.Target{Volume: seen.Volumes[0]}.Storage(), seen.VMID) }()
 	}
 	awaitLists()
+
 	var readers sync.WaitGroup
 	readers.Go(func() { h.ListDisksAhead(ctx, seen) })
 	readers.Go(func() { _, _, _ = h.OwnVolumes(ctx, *t.Guest, config) })
@@ -315,6 +322,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 		x.otherSnapshots(ctx)
 		x.noteZFSRollback(ctx)
 	}
+
 	for volid, where := range x.others {
 		x.addRemaining(op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: where})
 	}
@@ -322,6 +330,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 		x.addRemaining(op.PlanItem{Kind: op.PlanClone, Name: volid, Note: "stands on a volume of the guest"})
 	}
 	x.findSharers(ctx)
+
 	if host.IsRoutine(ctx) {
 		x.addGap(op.GapBackups+"and permissions of the guest, and its pool", "skipped on purpose under a standing order; writ plan shows them", false)
 		return
@@ -348,11 +357,13 @@ func (x *planner) findSharers(ctx context.Context) {
 		x.unread("other guests that refer to its disks", x.unsettled)
 		return
 	}
+
 	looked := x.in.About().Requires(class.DisksNotShared)
 	knownUnshared := looked && len(x.seen.Users) == 0
 	if len(x.disks) == 0 || knownUnshared {
 		return
 	}
+
 	m, err := inventory.ReadStorages(ctx, x.host)
 	if err != nil {
 		x.unread("other guests that refer to its disks", err)
@@ -368,6 +379,7 @@ func (x *planner) findSharers(ctx context.Context) {
 	if !looked {
 		x.notSeen(skipped.Texts())
 	}
+
 	for i := range x.plan.TakesAway {
 		if item := &x.plan.TakesAway[i]; item.Kind == op.PlanVolume || item.Kind == op.PlanContent {
 			item.Users = inventory.UseTexts(slices.DeleteFunc(slices.Clone(uses),

@@ -38,10 +38,11 @@ type backup struct {
 
 var errHidden = errors.New("its content is hidden")
 
-// describeBackups lists the backups, newest first, and checks whose they are until one is the guest's.
+// describeBackups lists the backups, newest first, and checks their owners until it finds one of this guest.
 func (x *planner) describeBackups(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, archivesTime)
 	defer cancel()
+
 	guest, subject := x.seen, x.targetBackup()
 	switch {
 	case subject == nil:
@@ -59,6 +60,7 @@ func (x *planner) describeBackups(ctx context.Context) {
 			}
 			addNote(&subject.PlanItem, "makes "+strings.Join(disks, ", "))
 		}
+
 		x.describeBackup(subject, guest)
 		if a := subject.archive; a.Guest.Type == op.LXC && len(a.Omits) > 0 {
 			// pve-container API2/LXC.pm#create_vm makes new volumes for all of them.
@@ -76,9 +78,11 @@ func (x *planner) describeBackups(ctx context.Context) {
 		if subject.err != nil {
 			addNote(&subject.PlanItem, op.NoteUnread)
 		}
+
 		x.markNotRestored(subject)
 		x.addRemaining(subject.PlanItem)
 	}
+
 	rest := slices.DeleteFunc(x.found, func(b *backup) bool { return b == subject })
 	slices.SortFunc(rest, func(a, b *backup) int { return cmp.Or(cmp.Compare(b.Time, a.Time), strings.Compare(a.Name, b.Name)) })
 	known := false
@@ -148,6 +152,7 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 	if len(all) > 1 {
 		ctx = x.host.ChooseLister(ctx)
 	}
+
 	slots := make(chan struct{}, parallelArchiveReads)
 	var wg sync.WaitGroup
 	for _, b := range all {
@@ -157,6 +162,7 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
+
 			b.read = true
 			b.archive, b.err = x.host.ReadArchiveAs(ctx, b.node, b.Name, x.needOf(b))
 			switch refused := api.AsStatus(b.err); {
@@ -189,6 +195,7 @@ func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 		addNote(&b.PlanItem, op.NoteOwnerUnknown+": "+api.Clip(b.err.Error()))
 		return false
 	}
+
 	a := b.archive
 	if guest.Type == "" { // the op is about a volume
 		addNote(&b.PlanItem, "of "+describeGuest(a.Guest))
@@ -197,6 +204,7 @@ func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 		}
 		return false
 	}
+
 	lacks := slices.Clone(a.Omits)
 	verdict, marks := op.CompareGuests(a.Guest.Identity(), guest.Identity()).BackupInPlan()
 	switch verdict {
@@ -214,6 +222,7 @@ func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 		addNote(&b.PlanItem, fmt.Sprintf("%s: of %s (%s)", op.NoteOwnerUnknown, describeGuest(a.Guest), marks))
 		lacks = append(lacks, x.drivesNotIn(a)...)
 	}
+
 	if len(lacks) > 0 {
 		slices.Sort(lacks)
 		addNote(&b.PlanItem, op.NoteWithout+strings.Join(slices.Compact(lacks), ", "))
@@ -226,11 +235,13 @@ func (x *planner) compareWithGuest(ctx context.Context, b *backup) string {
 	if b.err != nil {
 		return op.NoteOwnerUnknown + ": " + api.Clip(b.err.Error())
 	}
+
 	of := "of " + describeGuest(b.archive.Guest)
 	vmid := x.seen.Volume.VMID
 	if vmid == 0 {
 		return of
 	}
+
 	at, found, err := x.host.FindGuest(ctx, vmid)
 	if err == nil && !found {
 		return fmt.Sprintf("%s; token %s sees no guest %d now", of, x.host.TokenID, vmid)
@@ -242,6 +253,7 @@ func (x *planner) compareWithGuest(ctx context.Context, b *backup) string {
 	if err != nil {
 		return fmt.Sprintf("%s; can't tell whether that is guest %d now: %s", of, vmid, api.Clip(err.Error()))
 	}
+
 	switch verdict, marks := op.CompareGuests(b.archive.Guest.Identity(), now.Seen.Identity()).BackupInPlan(); verdict {
 	case op.SameGuest:
 		return fmt.Sprintf("%s, which is guest %d now (%s)", of, vmid, marks)

@@ -47,6 +47,7 @@ func sectionOf(c inventory.GuestConfig) section {
 		discs: make(map[string]bool), mountPaths: make(map[string]string), protected: c.Seen.Protection,
 		unsaved: make(map[string]bool), owners: c.Owners, ownerErrors: c.OwnerErrors,
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(c.Drives)) {
 		volid := c.Drives[key]
 		s.where[volid] = append(s.where[volid], key)
@@ -56,10 +57,12 @@ func sectionOf(c inventory.GuestConfig) section {
 		if !slices.Contains(s.volumes, volid) {
 			s.others = append(s.others, volid)
 		}
+
 		s.mountPaths[volid] = api.ClipTo(c.DriveOption(key, "mp"), 64)
 		if c.DriveOption(key, "media") == "cdrom" {
 			s.discs[volid] = true
 		}
+
 		// qemu-server QemuConfig.pm, pve-container LXC/Config.pm: #get_backup_volumes
 		saved := c.DriveOption(key, "backup")
 		lacksOptIn := strings.HasPrefix(key, "mp") && saved != "1" // mount points are left out by default
@@ -226,8 +229,9 @@ func (x *planner) noteOthers(s section, owned map[string]string) {
 func (x *planner) loseChanges(ctx context.Context) {
 	s := x.seen.Snapshot
 	if s == nil {
-		return // which is an obstacle
+		return // a missing snapshot is an obstacle
 	}
+
 	since := "everything since snapshot " + s.Name
 	x.addLoss(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Time: s.Time, Note: since})
 	then, err := x.section(ctx, "?snapshot="+url.QueryEscape(s.Name))
@@ -235,6 +239,7 @@ func (x *planner) loseChanges(ctx context.Context) {
 		x.unreadLoss("volumes of snapshot "+s.Name, err)
 		return
 	}
+
 	now, err := x.section(api.ReadAgain(ctx), "")
 	switch {
 	case err != nil:
@@ -243,11 +248,13 @@ func (x *planner) loseChanges(ctx context.Context) {
 	case now.digest != x.seen.Digest:
 		x.unreadLoss("the guest's volumes", errChanged)
 	}
+
 	x.plan.RemovesProtection = now.protected && !then.protected
 	x.others = make(map[string]string)
 	foreign := slices.DeleteFunc(slices.Clone(then.others), func(volid string) bool {
 		return then.discs[volid] || strings.HasPrefix(volid, "/dev/")
 	})
+
 	for _, volid := range slices.Concat(then.volumes, foreign) {
 		if volid == then.memory {
 			continue
@@ -257,6 +264,7 @@ func (x *planner) loseChanges(ctx context.Context) {
 		if slices.Contains(foreign, volid) {
 			item.Note += "; not the guest's own, but in its snapshot"
 		}
+
 		if n, ok := now.sizes[volid]; ok {
 			item.Size = &n
 		} else if n, ok := then.sizes[volid]; ok {
@@ -266,6 +274,7 @@ func (x *planner) loseChanges(ctx context.Context) {
 		}
 		x.addLoss(item)
 	}
+
 	for _, volid := range now.volumes {
 		if !slices.Contains(then.volumes, volid) {
 			x.others[volid] = "not in the snapshot: it stays, unattached"

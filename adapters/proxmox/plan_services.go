@@ -52,10 +52,12 @@ func (x *planner) membership(ctx context.Context, entries []access.Entry) (strin
 			pools = append(pools, e.Path)
 		}
 	}
+
 	asked := append([]string{"/pool"}, pools...)
 	if len(pools) > fewPools || api.HasRead(ctx, x.host.Front, inventory.AllRightsPath) {
 		asked = []string{""} // all objects
 	}
+
 	held := make(map[string]api.Privileges)
 	for _, object := range asked {
 		more, err := x.host.Typed().Permissions(ctx, object)
@@ -64,6 +66,7 @@ func (x *planner) membership(ctx context.Context, entries []access.Entry) (strin
 		}
 		maps.Copy(held, more)
 	}
+
 	if propagates, all := held["/pool"]["Pool.Audit"]; !all || !bool(propagates) {
 		return "", fmt.Errorf("token %s does not see all pools, give it Pool.Audit on /pool, with propagate", x.host.TokenID)
 	}
@@ -72,6 +75,7 @@ func (x *planner) membership(ctx context.Context, entries []access.Entry) (strin
 			return "", fmt.Errorf("token %s does not see all pools, give it Pool.Audit on %s", x.host.TokenID, pool)
 		}
 	}
+
 	return x.host.PoolOf(ctx, *x.in.Target.Guest)
 }
 
@@ -142,6 +146,7 @@ func (x *planner) backupJobs(ctx context.Context, put putItem) error {
 	if err := x.host.ReadCluster(ctx, path, &rows); err != nil {
 		return err
 	}
+
 	for _, row := range rows {
 		named := access.SplitNames(row.VMIDs)
 		i := op.PlanItem{Kind: op.PlanBackupJob, Name: row.ID}

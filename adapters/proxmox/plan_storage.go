@@ -32,6 +32,7 @@ func (x *planner) losePool(ctx context.Context) {
 		}
 		return
 	}
+
 	p := x.seen.Pool
 	pool := op.PlanItem{
 		Kind: op.PlanPool, Name: p.Pool.String(), Note: "on " + strings.Join(p.Members, ", "),
@@ -41,6 +42,7 @@ func (x *planner) losePool(ctx context.Context) {
 		pool.Size = &p.Size
 	}
 	x.addLoss(pool)
+
 	for _, storage := range p.Storages {
 		x.contentOf(ctx, storage)
 	}
@@ -52,6 +54,7 @@ func (x *planner) losePool(ctx context.Context) {
 			x.addLoss(op.PlanItem{Kind: op.PlanDevice, Name: member, Note: "wiped whole, as far as the pool has been on it"})
 		}
 	}
+
 	if p.Kind == op.ZFS || p.Kind == op.Directory {
 		x.addGap("what lies on "+p.Pool.String()+" and is on no storage",
 			"the host's API does not list it: look on the node ("+listCommand(p.Pool)+")", false)
@@ -117,11 +120,13 @@ func (x *planner) contentOf(ctx context.Context, storage string) {
 		// The host silently leaves out what the reader may not see.
 		x.addGap(what, "not all of it is listed: "+x.host.GrantAdvice(fmt.Sprintf("Datastore.Allocate on /storage/%s", storage)), true)
 	}
+
 	rows, err := x.host.ListVolumes(ctx, x.seen.Node, storage)
 	if err != nil {
 		x.unreadLoss(what, err)
 		return
 	}
+
 	for _, row := range rows {
 		i := contentItem(row)
 		if i.Size == nil {

@@ -88,7 +88,7 @@ func (a *Administrator) logIn(ctx context.Context, user string, proof url.Values
 	return a, nil
 }
 
-// Do sends a request once and decodes the answer's data. Its errors contain the host's.
+// Do sends a request once and decodes the answer's data. Its errors include the host's error text.
 func (a *Administrator) Do(ctx context.Context, method, path string, params url.Values, into any) error {
 	target, body := a.base+path, io.Reader(nil)
 	if method == http.MethodGet || method == http.MethodDelete {
@@ -98,6 +98,7 @@ func (a *Administrator) Do(ctx context.Context, method, path string, params url.
 	} else {
 		body = strings.NewReader(params.Encode())
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, target, body)
 	if err != nil {
 		return err
@@ -109,6 +110,7 @@ func (a *Administrator) Do(ctx context.Context, method, path string, params url.
 	if body != nil {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
+
 	res, err := a.client.Do(req)
 	if err != nil {
 		return err
@@ -118,6 +120,7 @@ func (a *Administrator) Do(ctx context.Context, method, path string, params url.
 	if err != nil {
 		return fmt.Errorf("%s %s: the answer broke off: %w", method, path, err)
 	}
+
 	var answer struct {
 		Data    json.RawMessage   `json:"data"`
 		Errors  map[string]string `json:"errors"`

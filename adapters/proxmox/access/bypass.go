@@ -82,6 +82,7 @@ func (a *Access) Bypass(own []string, now time.Time) Bypass {
 		Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{},
 		FirewallEditors: a.firewallEditors(own, now),
 	}
+
 	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {
 		mine := slices.Contains(own, user)
 		u := a.Users[user]
@@ -93,6 +94,7 @@ func (a *Access) Bypass(own []string, now time.Time) Bypass {
 				b.Holders = append(b.Holders, h)
 			}
 		}
+
 		powers := a.powersOf(user)
 		if user == superuser {
 			powers = []GrantedPowers{{
@@ -104,6 +106,7 @@ func (a *Access) Bypass(own []string, now time.Time) Bypass {
 		if len(powers) > 0 {
 			add(Holder{Who: user, State: state, Expires: until, By: powers})
 		}
+
 		for _, name := range slices.Sorted(maps.Keys(u.Tokens)) {
 			h, some := a.tokenHolder(user, name, powers, now)
 			attempt := mine && api.AttemptTokenForm.MatchString(name)
@@ -328,6 +331,7 @@ func (a *Access) powersOf(who string) []GrantedPowers {
 			}
 		}
 	}
+
 	var all []GrantedPowers
 	for _, g := range slices.SortedFunc(maps.Keys(by), compareGrants) {
 		all = append(all, GrantedPowers{Grant: g, Lets: by[g]})
@@ -342,6 +346,7 @@ func (a *Access) objectsWith(who, privilege string, in subtree) map[Grant]Power 
 	for _, g := range wide {
 		powers[g] = Power{On: []string{in.broad}}
 	}
+
 	var except []string
 	for _, object := range a.objectsIn(in) {
 		here, held := a.Privileges(who, object)[privilege]
@@ -358,6 +363,7 @@ func (a *Access) objectsWith(who, privilege string, in subtree) map[Grant]Power 
 			}
 		}
 	}
+
 	if in.wide {
 		return powers
 	}

@@ -51,6 +51,7 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 		launch bool
 		object string
 	}
+
 	known := make(map[lookup]api.Privileges)
 	var missing []MissingPrivilege
 	for _, x := range list {
@@ -64,6 +65,7 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 			}
 			known[k] = byPath[x.Object]
 		}
+
 		if problem := x.unmetBy(known[lookup{x.Launch, x.Object}]); problem.Exists() {
 			withToken := x.orToken && !x.unmetBy(known[lookup{false, x.Object}]).Exists()
 			missing = append(missing, MissingPrivilege{Need: x, Problem: problem.String(), WithToken: withToken})
@@ -144,6 +146,7 @@ func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPri
 		if err != nil {
 			return nil, err
 		}
+
 		reported := make(map[string][]string) // objects by privilege
 		for _, object := range slices.Sorted(maps.Keys(byPath)) {
 			s := ExcessPrivilege{Launch: launch, Object: object}
@@ -158,6 +161,7 @@ func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPri
 				if reportedAbove || needed {
 					continue
 				}
+
 				reported[p] = append(reported[p], object)
 				s.Privileges = append(s.Privileges, p)
 			}

@@ -67,6 +67,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	} {
 		n.add(x)
 	}
+
 	pools.Must = true
 	for _, d := range class.All() {
 		c := op.Class(d.Name)
@@ -74,6 +75,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 		if !allowed {
 			continue
 		}
+
 		n.addReads(d, false)
 		n.addContainerReads(d, reach)
 		if !reach.Withheld {
@@ -83,6 +85,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 			n.add(pools, c)
 		}
 	}
+
 	slices.SortStableFunc(n.list, func(x, y Need) int {
 		return cmp.Or(compareBool(x.Launch, y.Launch), strings.Compare(x.Object, y.Object), -compareBool(x.Propagates, y.Propagates),
 			strings.Compare(x.Privilege, y.Privilege))
@@ -159,7 +162,7 @@ func (n *needs) addActions(d *class.Description, reach Reach) {
 	}
 }
 
-// addRight adds a request's privilege. One with a reason isn't always needed.
+// addRight adds a request's privilege. A privilege that states a reason is optional.
 func (n *needs) addRight(c op.Class, r class.Right, reach Reach) {
 	switch r.On {
 	case class.OnGuest:
@@ -310,6 +313,7 @@ func (n *needs) add(x Need, classes ...op.Class) {
 		n.list = append(n.list, x)
 		return
 	}
+
 	y := &n.list[i]
 	y.request = y.request || x.request
 	y.orToken = y.orToken && x.orToken
@@ -321,6 +325,7 @@ func (n *needs) add(x Need, classes ...op.Class) {
 	case x.Must == y.Must && x.Instead == "":
 		y.Instead = "" // one of the two needs has no alternative
 	}
+
 	for _, c := range classes {
 		if !slices.Contains(y.Classes, c) {
 			y.Classes = append(y.Classes, c)

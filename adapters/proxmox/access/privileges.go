@@ -95,6 +95,7 @@ func (a *Access) compute(who, object string) map[string]Held {
 		}
 		return all
 	}
+
 	user, name, isToken := strings.Cut(who, "!")
 	if isToken {
 		t, ok := a.Users[user].Tokens[name]
@@ -105,6 +106,7 @@ func (a *Access) compute(who, object string) map[string]Held {
 			return a.Privileges(user, object)
 		}
 	}
+
 	held := make(map[string]Held)
 	for _, r := range a.roles(who, object) {
 		for _, p := range a.Roles[r.by.Role] {
@@ -116,6 +118,7 @@ func (a *Access) compute(who, object string) map[string]Held {
 			held[p] = h
 		}
 	}
+
 	// The host does not compare a token of root@pam with its user.
 	if isToken && user != superuser {
 		owner := a.Privileges(user, object)
@@ -145,6 +148,7 @@ func (a *Access) roles(who, object string) []givenRole {
 	if denied(own) {
 		return own
 	}
+
 	a.index()
 	var added []givenRole
 	for _, pool := range a.memberOf[object] {
@@ -156,12 +160,14 @@ func (a *Access) roles(who, object string) []givenRole {
 	if denied(added) {
 		return nil
 	}
+
 	for _, r := range added {
 		// If both have a role, the object's own entry counts.
 		if !slices.ContainsFunc(own, func(o givenRole) bool { return o.by.Role == r.by.Role }) {
 			own = append(own, r)
 		}
 	}
+
 	sortRoles(own)
 	return slices.CompactFunc(own, func(x, y givenRole) bool { return x.by == y.by })
 }
@@ -178,6 +184,7 @@ func (a *Access) listed(who, object string) []givenRole {
 	if strings.Contains(who, "!") {
 		own = "token"
 	}
+
 	var roles []givenRole
 	for at, last := range prefixes(object) {
 		var direct, grouped []givenRole
@@ -194,6 +201,7 @@ func (a *Access) listed(who, object string) []givenRole {
 				grouped = append(grouped, r)
 			}
 		}
+
 		switch {
 		case len(direct) > 0:
 			roles = direct
@@ -201,6 +209,7 @@ func (a *Access) listed(who, object string) []givenRole {
 			roles = grouped
 		}
 	}
+
 	if denied(roles) {
 		return slices.DeleteFunc(slices.Clone(roles), func(r givenRole) bool { return r.by.Role != noAccess })
 	}

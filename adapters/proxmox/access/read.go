@@ -66,6 +66,7 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 		unread = append(unread, fmt.Sprintf("%s: token %s sees only its own entries, give it %s on %s",
 			what, h.TokenID, privilege, object))
 	}
+
 	onAccess, err := h.Rights(ctx, "/access")
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the token's own rights: %w", err)
@@ -73,6 +74,7 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 	if !onAccess["Sys.Audit"] {
 		hide("the access control list", "Sys.Audit", "/access")
 	}
+
 	onGroups, err := h.Rights(ctx, "/access/groups")
 	if err != nil {
 		return nil, nil, fmt.Errorf("read the token's own rights: %w", err)
@@ -80,6 +82,7 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 	if !onGroups["Sys.Audit"] && !onGroups["User.Modify"] {
 		hide("users and their tokens", "Sys.Audit", "/access/groups")
 	}
+
 	for _, step := range []struct {
 		what string
 		read func(context.Context, *Access) error
@@ -91,6 +94,7 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 			return nil, nil, fmt.Errorf("read %s: %w", step.what, err)
 		}
 	}
+
 	progress("read pools")
 	hidden, err := h.readPools(ctx, a)
 	if err != nil {
@@ -99,6 +103,7 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 	for _, object := range hidden {
 		hide("the members of pools", "Pool.Audit", object)
 	}
+
 	slices.Sort(unread)
 	return a, unread, nil
 }
@@ -141,6 +146,7 @@ func ReadUsers(ctx context.Context, h *inventory.Cluster, a *Access) error {
 	if err := h.ReadCluster(ctx, "/access/users?full=1", &rows); err != nil {
 		return err
 	}
+
 	for _, row := range rows {
 		u := User{
 			Enabled: row.Enable == nil || bool(*row.Enable), // assume the worst if unknown
@@ -151,6 +157,7 @@ func ReadUsers(ctx context.Context, h *inventory.Cluster, a *Access) error {
 		}
 		a.Users[row.User] = u
 	}
+
 	if _, listed := a.Users[superuser]; !listed {
 		a.Users[superuser] = User{Enabled: true} // it always exists
 	}
@@ -188,6 +195,7 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 	if err != nil {
 		return nil, err
 	}
+
 	for _, p := range pools {
 		var rows []struct {
 			Members []struct {
@@ -199,6 +207,7 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 		if err := h.ReadCluster(ctx, "/pools?poolid="+url.QueryEscape(p.PoolID), &rows); err != nil {
 			return nil, err
 		}
+
 		a.Pools[p.PoolID] = []string{}
 		for _, row := range rows {
 			for _, m := range row.Members {
@@ -214,12 +223,14 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 			}
 		}
 	}
+
 	objects := []string{"/pool"}
 	for _, e := range a.ACL {
 		if strings.HasPrefix(e.Path, "/pool/") && !slices.Contains(objects, e.Path) {
 			objects = append(objects, e.Path)
 		}
 	}
+
 	for _, object := range objects {
 		byPath, err := h.Typed().Permissions(ctx, object)
 		if err != nil {

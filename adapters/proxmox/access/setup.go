@@ -57,7 +57,7 @@ type aclPath struct {
 	propagates bool
 }
 
-// addRoles makes a role for each path with a need. Entries on an object hide those above, so it repeats these.
+// addRoles makes a role for each path with a need. Entries on an object hide those above it, so its role repeats their privileges.
 func (s *Setup) addRoles(launch bool, list []Need) {
 	at := make(map[aclPath]map[string]bool)
 	for _, x := range list {
@@ -67,6 +67,7 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 		}
 		at[k][x.Privilege] = true
 	}
+
 	for k, privileges := range at {
 		for _, x := range list {
 			if x.Propagates && x.Object != "/" && isBelow(k.object, x.Object) {
@@ -74,6 +75,7 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 			}
 		}
 	}
+
 	for k, privileges := range at {
 		if !k.propagates {
 			wide := at[aclPath{k.object, true}]
@@ -83,6 +85,7 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 			delete(at, k)
 		}
 	}
+
 	prefix, users := s.Prefix+"Look", []string{s.Reader}
 	if launch {
 		prefix, users = s.Prefix+"Service", []string{s.Launcher}
@@ -91,6 +94,7 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 		user, _, _ := strings.Cut(s.Reader, "!")
 		users = append(users, user)
 	}
+
 	for k, privileges := range at {
 		role := prefix + k.suffix()
 		s.Roles[role] = slices.Sorted(maps.Keys(privileges))
@@ -141,6 +145,7 @@ func (s Setup) Steps(have *Access) []Step {
 	if have == nil {
 		have = &Access{}
 	}
+
 	var out, last []Step
 	contested := s.Contested(have)
 	for _, role := range slices.Sorted(maps.Keys(s.Roles)) {
@@ -156,6 +161,7 @@ func (s Setup) Steps(have *Access) []Step {
 			out = append(out, modifyRole(role, want))
 		}
 	}
+
 	user, _, _ := strings.Cut(s.Reader, "!")
 	for _, u := range []string{user, s.Launcher} {
 		if _, there := have.Users[u]; u == "" || there {
@@ -167,12 +173,14 @@ func (s Setup) Steps(have *Access) []Step {
 		}
 	}
 	out = append(out, s.tokenSteps(have)...)
+
 	for _, e := range s.Entries {
 		if !slices.Contains(have.ACL, e) && contested[e.Role] == nil {
 			out = append(out, grant(e))
 		}
 	}
 	out = append(out, last...)
+
 	for _, e := range slices.SortedFunc(slices.Values(have.ACL), compareEntries) {
 		// The step above replaces an entry that only propagates differently.
 		wanted := slices.ContainsFunc(s.Entries, func(w Entry) bool { w.Propagate = e.Propagate; return w == e })

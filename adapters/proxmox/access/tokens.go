@@ -87,6 +87,7 @@ func (s *ServiceUser) Make(ctx context.Context, at api.Endpoint, by api.Scope, e
 		}
 		return "", err
 	}
+
 	var made struct {
 		Full  string `json:"full-tokenid"`
 		Value string `json:"value"`
@@ -130,6 +131,7 @@ func (s *ServiceUser) Revoke(ctx context.Context, at api.Endpoint, by api.Scope,
 	if err != nil {
 		return TokenInfo{}, err
 	}
+
 	if !found {
 		// If this fails after it took effect, the next read finds the tombstone.
 		_, made := s.Make(ctx, at, by, VoidExpiry, comment)
@@ -143,6 +145,7 @@ func (s *ServiceUser) Revoke(ctx context.Context, at api.Endpoint, by api.Scope,
 	if t.Expire == VoidExpiry {
 		return t, nil
 	}
+
 	if err := s.expireToken(ctx, at, by); err != nil {
 		again, found, readErr := s.Read(ctx, at, by)
 		if readErr == nil && found && again.Expire == VoidExpiry {

@@ -61,6 +61,7 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 	if held := s.validTicket(); held != nil {
 		return held, nil
 	}
+
 	// Concurrent reads share one login. A node that hangs doesn't hold up logins at the others.
 	turn := s.loginLock(at)
 	select {
@@ -72,11 +73,13 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 	if held := s.validTicket(); held != nil {
 		return held, nil
 	}
+
 	asked := time.Now()
 	c, err := s.LogIn(ctx, at, s.User, s.password)
 	if err != nil {
 		return nil, fmt.Errorf("log in as %s: %w", s.User, err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held, s.got = c, asked

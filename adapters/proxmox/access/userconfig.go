@@ -34,6 +34,7 @@ func (h *Reader) UserConfig(ctx context.Context) (UserConfig, error) {
 		if err != nil {
 			return u, fmt.Errorf("read the token's own rights: %w", err)
 		}
+
 		seen := false
 		for _, p := range x.privileges {
 			seen = seen || rights[p]
@@ -45,6 +46,7 @@ func (h *Reader) UserConfig(ctx context.Context) (UserConfig, error) {
 	if len(u.Hidden) > 0 {
 		u.Bytes = userConfigHidden
 	}
+
 	parts := []func(context.Context, *UserConfig) error{
 		h.sizeOfUsers, h.sizeOfGroups, h.sizeOfRoles, h.sizeOfPools, h.sizeOfRights,
 	}
@@ -53,6 +55,7 @@ func (h *Reader) UserConfig(ctx context.Context) (UserConfig, error) {
 			return u, err
 		}
 	}
+
 	if h.Service != nil {
 		h.Service.UserConfig.Store(int64(u.Bytes))
 	}
@@ -106,6 +109,7 @@ func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 	if err := h.ReadCluster(ctx, "/access/users?full=1", &rows); err != nil {
 		return err
 	}
+
 	counted := h.Service == nil
 	for _, row := range rows {
 		u.line("user", row.User, "1", fmt.Sprint(int64(row.Expire)),
@@ -119,6 +123,7 @@ func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 	if counted {
 		return nil
 	}
+
 	list, err := h.Service.List(ctx, h.Front)
 	for _, t := range list {
 		u.token(h.Service.User+"!"+t.Name, t, true)
@@ -162,6 +167,7 @@ func (h *Reader) sizeOfPools(ctx context.Context, u *UserConfig) error {
 	if len(pools) == 0 {
 		return nil
 	}
+
 	var members []struct {
 		Pool    string     `json:"pool"`
 		VMID    api.Number `json:"vmid"`

@@ -79,16 +79,19 @@ func NewClient(o Options) (*Client, error) {
 		TokenID: o.TokenID, Token: &Credential{ID: o.TokenID, Secret: o.Secret}, PollTimeout: o.PollTimeout, readOnly: o.ReadOnly,
 		Nodes: make(map[string]Endpoint), pools: make(map[string]pools),
 	}
+
 	connect := func(field, raw string) (Endpoint, error) {
 		base, err := parseBase(field, raw)
 		if err != nil {
 			return Endpoint{}, err
 		}
+
 		p, known := c.pools[base.Host]
 		if !known {
 			p = newPools(o, base.Host)
 			c.pools[base.Host] = p
 		}
+
 		var reads, writes http.RoundTripper = p.reads, p.writes
 		if o.Carrier != nil {
 			reads, writes = o.Carrier, o.Carrier
@@ -100,6 +103,7 @@ func NewClient(o Options) (*Client, error) {
 			writes: libraryClient(base, &guardedTransport{base: writes, limit: maxLaunchReply, mutating: true, observe: o.Observe}),
 		}, nil
 	}
+
 	var err error
 	if c.Front, err = connect("BaseURL", o.BaseURL); err != nil {
 		return nil, err

@@ -56,6 +56,7 @@ func (c *Client) LogIn(ctx context.Context, at Endpoint, user string, password S
 	if err != nil {
 		return nil, err
 	}
+
 	var answer struct {
 		Username string `json:"username"`
 		Ticket   string `json:"ticket"`

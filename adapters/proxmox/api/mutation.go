@@ -134,6 +134,7 @@ func (m Mutation) Check() error {
 	if (m.Body != nil) != (m.Kind == LogIn) {
 		return errors.New("it has a body, or lacks one")
 	}
+
 	s, path := m.Scope, GuestPath(m.Scope.Node, m.Scope.Guest)
 	switch m.Kind {
 	case ActOnTarget:

@@ -120,6 +120,7 @@ type Certificate struct {
 func (c *Client) CertificateAt(ctx context.Context, at Endpoint) (*Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.PollTimeout)
 	defer cancel()
+
 	address := at.URL.Host
 	if at.URL.Port() == "" {
 		address += map[string]string{"https": ":443", "http": ":80"}[at.URL.Scheme]
@@ -132,12 +133,14 @@ func (c *Client) CertificateAt(ctx context.Context, at Endpoint) (*Certificate, 
 	if at.URL.Scheme != "https" {
 		return nil, nil //nolint:nilnil // there is none
 	}
+
 	conf := at.pools.reads.TLSClientConfig.Clone()
 	conf.ServerName = at.URL.Hostname()
 	secured := tls.Client(conn, conf)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		return nil, &ConnectError{at.URL.Host, err}
 	}
+
 	shown := secured.ConnectionState().PeerCertificates
 	if len(shown) == 0 {
 		return nil, &ConnectError{at.URL.Host, errors.New("the server showed no certificate")}
@@ -158,10 +161,12 @@ func ShownCertificate(ctx context.Context, address string) (*Certificate, error)
 	if base.Scheme != "https" {
 		return nil, nil //nolint:nilnil // there is none
 	}
+
 	host := base.Host
 	if base.Port() == "" {
 		host += ":443"
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readConnect)
 	defer cancel()
 	dialer := tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}} //nolint:gosec // it is only shown
@@ -170,10 +175,12 @@ func ShownCertificate(ctx context.Context, address string) (*Certificate, error)
 		return nil, &ConnectError{base.Host, err}
 	}
 	defer func() { _ = conn.Close() }()
+
 	secured, ok := conn.(*tls.Conn)
 	if !ok || len(secured.ConnectionState().PeerCertificates) == 0 {
 		return nil, &ConnectError{base.Host, errors.New("the server showed no certificate")}
 	}
+
 	chain := secured.ConnectionState().PeerCertificates
 	shown, between := chain[0], x509.NewCertPool()
 	for _, c := range chain[1:] {

@@ -124,6 +124,7 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 	fail := func(written bool, err error) (*http.Response, error) {
 		return nil, &RequestError{Method: req.Method, Path: pathBelowRoot(req), Written: written, Err: err}
 	}
+
 	x, _ := req.Context().Value(callKey{}).(*call)
 	if err := c.refuse(req, x); err != nil {
 		if req.Body != nil {
@@ -136,12 +137,14 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 		// was.
 		return fail(true, errors.New("refused: the call's one request was already sent"))
 	}
+
 	// GotConn comes after the handshake and before the first byte of the request. If the request is cancelled right
 	// then, the failure only looks more dangerous than it is.
 	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { x.connected.Store(true) },
 	})
 	out := req.Clone(ctx)
+
 	// With GetBody or an idempotency key, net/http may repeat a request after a broken connection (net/http
 	// Request.isReplayable).
 	out.GetBody = nil
@@ -151,6 +154,7 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 		out.Body, out.ContentLength = io.NopCloser(strings.NewReader(form)), int64(len(form))
 		out.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
+
 	res, err := c.base.RoundTrip(out)
 	if err != nil {
 		return fail(x.connected.Load(), err)
@@ -159,6 +163,7 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 	if res.StatusCode != http.StatusOK {
 		return nil, readStatusError(req, res)
 	}
+
 	body, err := io.ReadAll(io.LimitReader(res.Body, c.limit+1))
 	if err != nil {
 		return fail(true, fmt.Errorf("the answer broke off: %w", err))
@@ -166,6 +171,7 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 	if int64(len(body)) > c.limit {
 		return fail(true, fmt.Errorf("the answer is longer than %d bytes", c.limit))
 	}
+
 	x.body = body
 	res.Body, res.ContentLength = io.NopCloser(bytes.NewReader(nil)), 0
 	return res, nil
@@ -193,8 +199,9 @@ func (c *guardedTransport) refuse(req *http.Request, x *call) error {
 	case c.mutating && (pathBelowRoot(req) != x.want.Path || req.URL.RawQuery != x.want.Query):
 		return fmt.Errorf("refused: %s?%s is not what was announced", pathBelowRoot(req), req.URL.RawQuery)
 	}
+
 	if by, bounded := req.Context().Deadline(); c.mutating && bounded && time.Now().Round(0).After(by.Round(0)) {
-		// After a sleep of this machine, only the wall clock is right.
+		// Only the wall clock is correct after this machine was suspended.
 		return fmt.Errorf("refused: it was to be sent by %s", FormatTime(by))
 	}
 	if c.mutating {

@@ -26,6 +26,7 @@ func (r *Rules) check(n Node, chain []*x509.Certificate) (Basis, error) {
 	if r.Err != nil {
 		return "", r.Err
 	}
+
 	shown := api.FingerprintOf(chain[0])
 	if pins := r.Pins; len(pins) > 0 {
 		if slices.ContainsFunc(pins, func(pin string) bool { return strings.EqualFold(pin, shown) }) {
@@ -33,12 +34,14 @@ func (r *Rules) check(n Node, chain []*x509.Certificate) (Basis, error) {
 		}
 		return "", fmt.Errorf("it has the fingerprint %s, which is not a pinned one", shown)
 	}
+
 	if r.Authorities != nil {
 		err := verify(chain, r.Authorities, hostOf(n.Address))
 		if err == nil || !r.FollowsRenewals {
 			return Basis(r.CAFile), err
 		}
 	}
+
 	if !r.FollowsRenewals {
 		return BySystem, verify(chain, PublicRoots, hostOf(n.Address))
 	}

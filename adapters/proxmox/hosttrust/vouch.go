@@ -76,6 +76,7 @@ func (t *Trust) lists(ctx context.Context, address, node, fingerprint string) bo
 	if err != nil {
 		return false
 	}
+
 	// This connection needs a certificate that is trusted already. If it could be vouched for in turn, two strangers could
 	// vouch for each other. Without trust, the handshake fails before the token is sent.
 	trusted := api.VerifiedBy(func(chain []*x509.Certificate) error {
@@ -84,6 +85,7 @@ func (t *Trust) lists(ctx context.Context, address, node, fingerprint string) bo
 		}
 		return nil
 	})
+
 	client, err := api.NewClient(api.Options{
 		BaseURL: "https://" + address, TokenID: tokenID, Secret: secret, TLS: trusted, PollTimeout: askWithin, ReadOnly: true,
 	})
@@ -91,6 +93,7 @@ func (t *Trust) lists(ctx context.Context, address, node, fingerprint string) bo
 		return false
 	}
 	defer client.Close()
+
 	listed, err := client.Typed().Nodes(ctx)
 	// It must be listed for this node. Another node's certificate at this address means that requests go to the wrong node.
 	return err == nil && slices.ContainsFunc(listed, func(n *api.NodeStatus) bool {

@@ -122,6 +122,7 @@ func ParseArchive(text string) (Archive, error) {
 	if len(values) == 0 {
 		return Archive{}, errors.New("the configuration in the backup is empty")
 	}
+
 	c := GuestConfig{Seen: op.Observed{
 		Type: op.QEMU, Name: values["name"], WritID: writID(values["description"]), Protection: values["protection"] == "1",
 	}}
@@ -134,6 +135,7 @@ func ParseArchive(text string) (Archive, error) {
 		return Archive{}, err
 	}
 	c.readNetworks(c.Seen.Type, values)
+
 	a := Archive{Guest: c.Seen, Holds: make(map[string]string), DefaultStorages: defaults, settings: values}
 	for key, value := range values {
 		if m := cloudInitVolume.FindStringSubmatch(DriveVolume(value)); m != nil && volumeKey[op.QEMU].MatchString(key) {
@@ -142,6 +144,7 @@ func ParseArchive(text string) (Archive, error) {
 		if !isDiskInUse(a.Guest.Type, key, value) {
 			continue // such as a bind mount, which a destroy leaves alone
 		}
+
 		isSavedDrive := defaults[key] != ""
 		isSavedMountPoint := a.Guest.Type == op.LXC && savesMountPoint(key, value)
 		if isSavedDrive || isSavedMountPoint {
@@ -150,6 +153,7 @@ func ParseArchive(text string) (Archive, error) {
 			a.Omits = append(a.Omits, key)
 		}
 	}
+
 	slices.Sort(a.Omits)
 	return a, nil
 }

@@ -75,6 +75,7 @@ func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 	if err := cl.Read(ctx, at, path, &rows); err != nil {
 		return State{}, err
 	}
+
 	s := State{Online: make(map[string]bool)}
 	var clusters int
 	for _, row := range rows {
@@ -91,6 +92,7 @@ func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 			return State{}, fmt.Errorf("GET %s: a row of type %q lacks required fields", path, api.Clip(row.Type))
 		}
 	}
+
 	switch {
 	case clusters == 1:
 		s.Quorate = s.Quorate || cl.hasQuorumNow(ctx, at, s.Local)
@@ -122,6 +124,7 @@ func (cl *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, err
 	if err != nil {
 		return Placement{}, false, err
 	}
+
 	for _, row := range rows {
 		if int(row.VMID) != vmid {
 			continue
@@ -215,6 +218,7 @@ func (cl *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
 	if err != nil || !listed || p.pool == "" {
 		return "", err
 	}
+
 	path := "/pools?poolid=" + url.QueryEscape(p.pool)
 	var pools []struct {
 		PoolID  string `json:"poolid"`
@@ -226,6 +230,7 @@ func (cl *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
 	if err := cl.ReadCluster(ctx, path, &pools); err != nil {
 		return "", err
 	}
+
 	for _, pool := range pools {
 		for _, m := range pool.Members {
 			if pool.PoolID == p.pool && m.Type == string(g.Type) && int(m.VMID) == g.VMID {

@@ -19,6 +19,7 @@ func (cl *Cluster) RunningContainers(ctx context.Context, node string, vmids []i
 	if err != nil {
 		return nil, err
 	}
+
 	var running []op.Target
 	stopped := make(map[string]map[int]bool) // by node
 	for _, p := range all {
@@ -27,6 +28,7 @@ func (cl *Cluster) RunningContainers(ctx context.Context, node string, vmids []i
 		if p.Guest.Type != op.LXC || !onNode || !chosen {
 			continue
 		}
+
 		if stopped[p.Node] == nil {
 			if stopped[p.Node], err = cl.stoppedContainers(ctx, p.Node); err != nil {
 				return nil, err

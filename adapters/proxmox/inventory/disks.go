@@ -67,6 +67,7 @@ func (d diskRow) uses(groups map[string]string) []string {
 	if d.Mounted != nil && bool(*d.Mounted) && d.Used != "mounted" {
 		why = append(why, "mounted")
 	}
+
 	switch {
 	case len(d.OSDs) > 0:
 		why = append(why, fmt.Sprintf("Ceph OSD %v", d.OSDs))
@@ -78,6 +79,7 @@ func (d diskRow) uses(groups map[string]string) []string {
 			why = append(why, "Ceph "+what)
 		}
 	}
+
 	for i := range why {
 		why[i] += " (" + d.Path + ")"
 	}
@@ -116,6 +118,7 @@ func (cl *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, erro
 	if err != nil {
 		return nil, err
 	}
+
 	i := slices.IndexFunc(rows, func(r diskRow) bool { return r.Path == path && r.Parent == "" })
 	if i < 0 {
 		return nil, nil //nolint:nilnil // no such disk is an answer
@@ -124,6 +127,7 @@ func (cl *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, erro
 	if disk.Size == nil || *disk.Size <= 0 {
 		return nil, fmt.Errorf("the host doesn't report the size of disk %s", path)
 	}
+
 	s := &Disk{ByID: disk.ByID, Seen: op.DiskSeen{
 		Path: path, Serial: emptyIfUnknown(disk.Serial), WWN: emptyIfUnknown(disk.WWN),
 		Model: emptyIfUnknown(disk.Model), Size: int64(*disk.Size),
@@ -133,6 +137,7 @@ func (cl *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, erro
 	if err != nil {
 		return nil, err
 	}
+
 	var uses []string
 	for _, row := range own {
 		uses = append(uses, row.uses(groups)...)
@@ -145,6 +150,7 @@ func (cl *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, erro
 			uses = append(uses, row.Path+" has the same size and serial number or WWN: signatures couldn't distinguish them")
 		}
 	}
+
 	slices.Sort(s.Seen.Holds)
 	slices.Sort(uses)
 	s.Seen.Used = strings.Join(slices.Compact(uses), ", ")

@@ -37,6 +37,7 @@ func (cl *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck
 		if s.Err != nil || !ask {
 			return s
 		}
+
 		state, err := cl.Identify(ctx, at)
 		s.Node = state.Local
 		s.Quorate = state.Quorate
@@ -44,6 +45,7 @@ func (cl *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck
 		s.Err = err
 		return s
 	}
+
 	// In parallel, because each node that is down costs a full timeout.
 	names := append([]string{""}, slices.Sorted(maps.Keys(cl.Nodes))...)
 	all := make([]EndpointCheck, len(names))

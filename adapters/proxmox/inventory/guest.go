@@ -36,6 +36,7 @@ func (cl *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Ob
 	if err != nil {
 		return op.Observed{}, none, err
 	}
+
 	at, err := cl.Locate(ctx, target.Node, g)
 	if err != nil {
 		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
@@ -44,6 +45,7 @@ func (cl *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Ob
 		seen, err := cl.noGuest(ctx)
 		return seen, none, err
 	}
+
 	seen := at.Config.Seen
 	node := cl.At(seen.Node) // the guest's own node must be quorate to carry out the request
 	var state State
@@ -54,6 +56,7 @@ func (cl *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Ob
 	if err != nil {
 		return op.Observed{}, none, fmt.Errorf("read %s: %w", target, err)
 	}
+
 	seen.Quorate, seen.NodeOnline = state.Quorate, state.Online[seen.Node]
 	return seen, at.Config, nil
 }
@@ -95,6 +98,7 @@ func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Locatio
 	if !IsNoGuest(firstErr, hint, g) && !api.Unanswered(firstErr) && !isUnknownNode(firstErr) {
 		return Location{}, firstErr // such as 403
 	}
+
 	p, listed, err := cl.FindVMID(ctx, g.VMID)
 	switch {
 	case err != nil:
@@ -110,6 +114,7 @@ func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Locatio
 		}
 		return Location{}, firstErr
 	}
+
 	if config, err = cl.ReadConfig(ctx, p.Node, g); err != nil {
 		return Location{}, err
 	}
@@ -233,6 +238,7 @@ func (cl *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed
 	if status.HA.Managed == nil {
 		return fmt.Errorf("GET %s: the answer doesn't say whether HA manages the guest", path)
 	}
+
 	seen.Status = status.Status
 	seen.HAManaged, seen.HAState = bool(*status.HA.Managed), ""
 	if seen.HAManaged && seen.Status == "stopped" {
@@ -241,6 +247,7 @@ func (cl *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed
 			return err
 		}
 	}
+
 	seen.Uptime, seen.PID = 0, 0
 	if seen.Status == "running" {
 		seen.Uptime, seen.PID = max(0, int64(status.Uptime)), max(0, int64(status.PID))

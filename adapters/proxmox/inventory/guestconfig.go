@@ -48,6 +48,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	if err := r.Decode(&raw); err != nil {
 		return GuestConfig{}, err
 	}
+
 	text := make(map[string]string, len(raw))
 	for key, value := range raw {
 		// Nothing here reads lists and objects, such as raw LXC options.
@@ -55,6 +56,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 			text[key] = strings.ToValidUTF8(s, "\uFFFD")
 		}
 	}
+
 	notes := ReadNotes(text["description"])
 	c := GuestConfig{Raw: raw, Drives: make(map[string]string), Seen: op.Observed{
 		Found: true, Node: node, Type: g.Type, VMID: g.VMID,
@@ -64,10 +66,12 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	if g.Type == op.LXC {
 		c.Seen.Name = text["hostname"]
 	}
+
 	// Every configuration has a digest. Don't take identity from an answer without one.
 	if !api.DigestForm.MatchString(c.Seen.Digest) {
 		return GuestConfig{}, fmt.Errorf("the configuration has the invalid digest %q", api.Clip(c.Seen.Digest))
 	}
+
 	for key, into := range map[string]*bool{"protection": &c.Seen.Protection, "template": &c.Seen.Template} {
 		switch text[key] {
 		case "", "0":
@@ -77,6 +81,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 			return GuestConfig{}, fmt.Errorf("the configuration's %s is %q, neither 1 nor 0", key, api.Clip(text[key]))
 		}
 	}
+
 	if g.Type == op.QEMU {
 		if err := c.readMachine(text); err != nil {
 			return GuestConfig{}, err
@@ -85,6 +90,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	if err := c.readMeta(text["meta"]); err != nil {
 		return GuestConfig{}, err
 	}
+
 	c.Seen.Config = op.ConfigSeen{
 		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
 		FenceLine: notes.Kept != "" && !notes.Stuck(), ProtectionOff: text["protection"] == "0",
@@ -93,6 +99,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	if c.Seen.UID != "" {
 		c.Seen.Config.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)
 	}
+
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
 	c.Seen.Config.Drives = &driveSizes{c, notes}
@@ -161,6 +168,7 @@ func (c *GuestConfig) readNetworks(typ op.GuestType, text map[string]string) {
 			interfaces[n] = i
 		}
 	}
+
 	slices.Sort(c.Seen.Config.StaticIPs)
 	for _, n := range slices.Sorted(maps.Keys(interfaces)) {
 		i := interfaces[n]
@@ -183,11 +191,13 @@ func (c *GuestConfig) readVolumes(g op.Guest, text map[string]string) {
 			c.Drives[key] = volid
 			continue
 		}
+
 		storage, name, ok := strings.Cut(volid, ":")
 		if !ok || !StorageForm.MatchString(storage) {
 			continue
 		}
 		c.Drives[key] = volid
+
 		whose := ownerByName(name, g.VMID)
 		if whose == others {
 			continue

@@ -51,11 +51,13 @@ func (cl *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescript
 	if err != nil || !at.Found {
 		return GuestDescription{}, false, err
 	}
+
 	d = GuestDescription{Seen: at.Config.Seen, Tags: at.Config.Tags, Disks: len(at.Config.Seen.Volumes)}
 	if err := cl.ReadStatus(ctx, p.Guest, &d.Seen, true); err != nil {
 		return GuestDescription{}, false, err
 	}
 	d.Notes = text.Shorten(strings.ToValidUTF8(at.Config.Option("description"), "\uFFFD"), maxNotes)
+
 	var size int64
 	sizes := at.Config.Sizes()
 	known := true
@@ -66,6 +68,7 @@ func (cl *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescript
 	if known {
 		d.Size = &size
 	}
+
 	path := api.GuestPath(d.Seen.Node, p.Guest)
 	r, err := cl.Get(ctx, cl.At(d.Seen.Node), path+"/status/current")
 	var status struct {
@@ -79,9 +82,11 @@ func (cl *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescript
 		return GuestDescription{}, false, fmt.Errorf("GET %s/status/current: %w", path, err)
 	}
 	d.Cores, d.Memory = int(status.CPUs), int64(status.Memory)
+
 	if d.Traffic, err = cl.traffic(ctx, d.Seen.Node, path); err != nil {
 		d.Traffic = nil // a guest can be described without it
 	}
+
 	if d.Seen.CTime == 0 || d.Seen.Status == "stopped" {
 		d.Created, d.LastStart = cl.datesFromTasks(ctx, d.Seen.Node, vmid)
 	}
@@ -100,6 +105,7 @@ func (cl *Cluster) datesFromTasks(ctx context.Context, node string, vmid int) (c
 	if err != nil {
 		return created, started // a guest can be described without them
 	}
+
 	// Tasks before a creation or destruction are of another guest with this number. After a migration, the guest may have
 	// been started on another node.
 	var since time.Time
@@ -109,6 +115,7 @@ func (cl *Cluster) datesFromTasks(ctx context.Context, node string, vmid int) (c
 		if err != nil || !succeeded {
 			continue
 		}
+
 		at := time.Unix(int64(u.Start), 0).UTC()
 		switch u.Type {
 		case "qmstart", "vzstart":
@@ -147,6 +154,7 @@ func (cl *Cluster) traffic(ctx context.Context, node, guestPath string) ([]Traff
 	if err != nil {
 		return nil, err
 	}
+
 	days := []Traffic{}
 	for i, row := range rows {
 		hasValues := row.In != nil && row.Out != nil
@@ -154,16 +162,19 @@ func (cl *Cluster) traffic(ctx context.Context, node, guestPath string) ([]Traff
 		if !hasValues || !endsStep {
 			continue
 		}
+
 		n := (*row.In + *row.Out) * float64(row.Time-rows[i-1].Time)
 		if math.IsNaN(n) || n < 0 || n > math.MaxInt64/64 {
 			return nil, fmt.Errorf("GET %s/rrddata: %g bytes are not possible", guestPath, n)
 		}
+
 		day := time.Unix(row.Time, 0).UTC().Truncate(24 * time.Hour)
 		if len(days) == 0 || !days[len(days)-1].Day.Equal(day) {
 			days = append(days, Traffic{Day: day})
 		}
 		days[len(days)-1].Bytes += int64(n)
 	}
+
 	if len(days) == 0 {
 		return days, nil
 	}

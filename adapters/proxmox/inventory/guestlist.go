@@ -76,6 +76,7 @@ func (cl *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
 	if err := cl.seesAllGuests(ctx); err != nil {
 		return nil, err
 	}
+
 	rows, err := listGuests[struct {
 		Type     op.GuestType `json:"type"`
 		VMID     api.Number   `json:"vmid"`
@@ -86,6 +87,7 @@ func (cl *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := make([]op.Observed, 0, len(rows))
 	var managed map[string]bool
 	for _, row := range rows {
@@ -99,6 +101,7 @@ func (cl *Cluster) BulkGuests(ctx context.Context) ([]op.Observed, error) {
 			Template: row.Template != 0, HAManaged: managed[HAResourceID(op.Guest{Type: row.Type, VMID: int(row.VMID)})],
 		})
 	}
+
 	slices.SortFunc(all, func(a, b op.Observed) int { return cmp.Compare(a.VMID, b.VMID) })
 	return all, nil
 }

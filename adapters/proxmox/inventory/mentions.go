@@ -222,12 +222,14 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 	if key == "description" || key == "env" {
 		return nil
 	}
+
 	var found []Mention
 	add := func(what string) {
 		if m := (Mention{key, what}); what != "" && !slices.Contains(found, m) {
 			found = append(found, m)
 		}
 	}
+
 	text, err := api.Scalar(value)
 	for _, ip := range staticIPs(key, text) {
 		add(ipPrefix + ip)
@@ -248,6 +250,7 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 			add(volid)
 		}
 	}
+
 	// Devices also appear outside drives: in a container's device options, and in raw QEMU and LXC options.
 	for _, device := range deviceForm.FindAllString(string(value), -1) {
 		add(device)

@@ -78,6 +78,7 @@ func (cl *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (a
 	if cl.HasOneSection(c.Seen) {
 		return slices.Compact(slices.Sorted(slices.Values(c.Seen.Volumes))), maps.Clone(c.OwnerErrors), nil
 	}
+
 	list := cl.ListOnce()
 	now, err := cl.ReadConfigOf(ctx, c.Seen.Node, g, "?current=1", list)
 	if err != nil {
@@ -86,6 +87,7 @@ func (cl *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (a
 	all, ownerErrors = slices.Concat(c.Seen.Volumes, now.Seen.Volumes), make(map[string]error)
 	maps.Copy(ownerErrors, c.OwnerErrors)
 	maps.Copy(ownerErrors, now.OwnerErrors)
+
 	rows, _, err := cl.Snapshots(ctx, c.Seen.Node, g)
 	if err != nil {
 		return nil, nil, err
@@ -105,6 +107,7 @@ func (cl *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (a
 			}
 		}
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all), ownerErrors, nil
 }

@@ -14,18 +14,20 @@ import (
 // ZFS, RBD and subvolumes on btrfs have no creation time. Nothing in their lists tells a volume from an earlier one with its name
 // and size, so only its owner and the tasks can.
 
-// Recreated returns why a volume without a creation time may be newer than a time; empty if nothing suggests that. It doesn't
+// Recreated returns why a volume without a creation time may have been created after since; empty if nothing suggests that. It doesn't
 // see changes that leave no task, or the tasks of a node that is off.
 func (cl *Cluster) Recreated(ctx context.Context, target op.Target, since time.Time) (string, error) {
 	s := recreation{host: cl, volid: target.Volume, storage: target.Storage(), owner: target.Owner()}
 	if s.owner == 0 {
 		return "", nil
 	}
+
 	at, exists, err := cl.FindVMID(ctx, s.owner)
 	if err != nil {
 		return "", err
 	}
 	s.ownerExists = exists
+
 	storages, err := ReadStorages(ctx, cl)
 	if err != nil {
 		return "", err
@@ -35,12 +37,14 @@ func (cl *Cluster) Recreated(ctx context.Context, target op.Target, since time.T
 		return "", err
 	}
 	s.shared = storages.Everywhere(s.storage)
+
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		reachesVolume := s.shared || node == target.Node
 		hasOwner := exists && node == at.Node
 		if !state.Online[node] || (!reachesVolume && !hasOwner) {
 			continue
 		}
+
 		from, err := cl.byClockOf(ctx, node, since)
 		if err != nil {
 			return "", err
@@ -101,6 +105,7 @@ func (s recreation) findTask(ctx context.Context, node string, from int64) (op.O
 	if err != nil {
 		return op.Obstacle{}, err
 	}
+
 	for _, u := range tasks {
 		did, err := s.effectOf(ctx, u)
 		if err != nil {
@@ -110,6 +115,7 @@ func (s recreation) findTask(ctx context.Context, node string, from int64) (op.O
 			return op.Becausef("a task has %s since (%s)", did, api.Clip(u.String())), nil
 		}
 	}
+
 	wasCutOff := rows >= rowsKept || bytes >= bytesKept
 	if !reaches && wasCutOff {
 		return op.Becausef("the tasks of node %s don't reach back far enough to rule that out", node), nil

@@ -59,11 +59,13 @@ func (cl *Cluster) readRetention(
 	if c.Guests, err = cl.guestsForJobs(ctx); err != nil {
 		return c, err
 	}
+
 	held, err := cl.Typed().Permissions(ctx, "/pool")
 	if err != nil {
 		return c, err
 	}
 	c.PoolsHidden = !bool(held["/pool"]["Pool.Audit"])
+
 	state, err := cl.State(ctx, cl.Front)
 	for node, online := range state.Online {
 		c.Nodes[node] = nil
@@ -102,10 +104,12 @@ func (cl *Cluster) backupDefaults(ctx context.Context, node string, storages map
 		}
 		return settingsOf(values)
 	}
+
 	defaults := read("") // fails if the default storage takes no backups
 	if defaults != nil && !storages[defaults["storage"]].HasRule() {
 		return defaults
 	}
+
 	delete(defaults, "prune-backups")
 	delete(defaults, "maxfiles")
 	for _, name := range slices.Sorted(maps.Keys(storages)) {

@@ -41,6 +41,7 @@ func (cl *Cluster) findInterfaces(ctx context.Context, except int, wanted func(o
 	if err != nil {
 		return nil, err
 	}
+
 	var all []op.Successor
 	for _, r := range found {
 		i, _ := interfaceIn(r.Value)
@@ -49,6 +50,7 @@ func (cl *Cluster) findInterfaces(ctx context.Context, except int, wanted func(o
 		if err != nil {
 			return nil, err
 		}
+
 		// A guest that is kept gets a new address when it starts.
 		other := config.Seen
 		neverUsesIP := other.Template && i.IP != "" // its clones inherit the address
@@ -57,6 +59,7 @@ func (cl *Cluster) findInterfaces(ctx context.Context, except int, wanted func(o
 			all = append(all, i)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b op.Successor) int {
 		return cmp.Or(cmp.Compare(a.Guest.VMID, b.Guest.VMID), cmp.Compare(a.IP+a.MAC, b.IP+b.MAC), cmp.Compare(a.Bridge, b.Bridge))
 	})

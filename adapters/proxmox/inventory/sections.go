@@ -26,6 +26,7 @@ func (cl *Cluster) readSections(ctx context.Context, g op.Guest, seen op.Observe
 	if cl.HasOneSection(seen) {
 		return nil
 	}
+
 	var options []pendingRow
 	var snapshots []Snapshot
 	err := Together(
@@ -35,12 +36,14 @@ func (cl *Cluster) readSections(ctx context.Context, g op.Guest, seen op.Observe
 	if IsPrivilegeError(err) {
 		return nil // such as for a container with environment variables, which the service user reads
 	}
+
 	namesDigest := func(row pendingRow) bool { return row.Key == "digest" && string(row.Value) == `"`+seen.Digest+`"` }
 	noChanges := slices.ContainsFunc(options, namesDigest) && !slices.ContainsFunc(options, pendingRow.changes)
 	noSnapshots := len(snapshots) == 1 && snapshots[0].Name == currentEntry && snapshots[0].Digest == seen.Digest
 	if err != nil || !noChanges || !noSnapshots {
 		return err
 	}
+
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if cl.oneSection == nil || len(cl.oneSection) >= maxDigests {

@@ -52,6 +52,7 @@ func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, need N
 	if cl.Signer == nil {
 		return nil, cause
 	}
+
 	claimed, ok := cl.Signer.Claimed[volid]
 	storage, name, _ := strings.Cut(volid, ":")
 	isBackup := strings.HasPrefix(name, "backup/")
@@ -65,16 +66,19 @@ func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, need N
 	if claimed == nil {
 		return nil, nil //nolint:nilnil // the volume is missing
 	}
+
 	v := &op.VolumeSeen{ID: volid, Size: claimed.Size, CTime: claimed.CTime, Content: "images", VMID: op.ParseVolumeName(name).DiskOwner}
 	if !isBackup {
 		return v, nil
 	}
+
 	v.Content, v.VMID = "backup", op.ParseVolumeName(name).BackupOwner
 	rows, err := cl.backupNames(ctx, node, storage, v.VMID, need)
 	if errors.Is(err, noPreviewError{}) {
 		cl.Signer.tolerates(cause, "whether "+volid+" is there")
 		return v, nil
 	}
+
 	i := slices.IndexFunc(rows, func(row Volume) bool { return row.VolID == volid && row.CTime != nil })
 	if i < 0 {
 		return nil, err

@@ -74,6 +74,7 @@ func (cl *Cluster) CheckNotRemade(ctx context.Context, upid string, second int64
 	if err != nil {
 		return err
 	}
+
 	var listed, freed, remade bool
 	_, err = cl.EachTask(ctx, own.Node, int64(own.Start), func(row TaskRow, u api.UPID) {
 		overlaps := int64(u.Start) <= second && (row.End == nil || int64(*row.End) >= int64(own.Start))

@@ -57,12 +57,14 @@ func (cl *Cluster) Started(ctx context.Context, target op.Target, since host.Sin
 			return "", err
 		}
 	}
+
 	if found && at.Node == target.Node {
 		// Unless it was migrated in between, no other node matters, not even one that is off.
 		if started, moved, err := cl.startedOn(ctx, at.Node, vmid, since); err != nil || started != "" || !moved {
 			return started, err
 		}
 	}
+
 	state, err := cl.State(ctx, cl.Front)
 	if err != nil {
 		return "", err
@@ -71,6 +73,7 @@ func (cl *Cluster) Started(ctx context.Context, target op.Target, since host.Sin
 		return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, has left the cluster",
 			host.ErrTasksMissing, target.Node)
 	}
+
 	var off error
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {

@@ -99,6 +99,7 @@ func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) e
 		return err
 	}
 	seen := time.Now()
+
 	// Reading the clock needs the same privilege as seeing all tasks. So a list that was silently filtered, which
 	// lacks the last task, ends in an error here.
 	var there, here time.Time
@@ -108,6 +109,7 @@ func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) e
 		}
 		here = time.Now()
 	}
+
 	latest := func(second int64) time.Time {
 		at := here.Add(time.Unix(second+1, 0).Sub(there))
 		if joins {
@@ -118,6 +120,7 @@ func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) e
 		}
 		return at
 	}
+
 	last := ""
 	oldest := seen
 	size := 0
@@ -136,13 +139,15 @@ func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) e
 			n.note(row.UPID, latest, ended)
 		}
 	}
+
 	if !joins {
-		// A history that is read for the first time was never cut off if it is short.
+		// On the first read, a short history shows that it was never truncated.
 		if n.last != "" || len(rows) >= rowsKept || size >= bytesKept {
 			n.from = later(n.from, oldest)
 		}
 		n.last = ""
 	}
+
 	n.read = began
 	n.last = cmp.Or(last, n.last)
 	n.running = running

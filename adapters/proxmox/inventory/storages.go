@@ -113,6 +113,7 @@ func (cl *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]st
 	if err != nil {
 		return nil, err
 	}
+
 	isDataset := func(s Storage) bool { return s.Type == "zfspool" && isUnder(s.Pool, p.Name) }
 	// A ZFS pool can be mounted elsewhere than under its name.
 	folders := []string{"/" + p.Name}
@@ -122,6 +123,7 @@ func (cl *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]st
 			folders = append(folders, strings.TrimRight(s.Mount, "/"))
 		}
 	}
+
 	var on []string
 	for _, s := range rows {
 		if !s.On(node) {
@@ -143,6 +145,7 @@ func (cl *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]st
 			on = append(on, s.Name)
 		}
 	}
+
 	slices.Sort(on)
 	return on, nil
 }

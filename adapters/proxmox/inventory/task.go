@@ -30,6 +30,7 @@ func (cl *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 	if err != nil {
 		return host.Task{}, fmt.Errorf("ask for a task: %w", err)
 	}
+
 	base := "/nodes/" + u.Node + "/tasks/" + url.PathEscape(upid)
 	r, err := cl.Get(ctx, cl.At(u.Node), base+"/status")
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest && e.ParamError("upid") == "no such task" {
@@ -38,6 +39,7 @@ func (cl *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 	if err != nil {
 		return host.Task{}, err
 	}
+
 	var status struct {
 		UPID       string  `json:"upid"`
 		Status     string  `json:"status"`
@@ -56,6 +58,7 @@ func (cl *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 		return host.Task{}, fmt.Errorf("GET %s/status: status %q and exit status %s are not valid for a task",
 			base, api.Clip(status.Status), api.Clip(orNone(status.ExitStatus)))
 	}
+
 	return host.Task{
 		Phase:      host.TaskEnded,
 		Began:      u.StartTime(),

@@ -84,6 +84,7 @@ func (cl *Cluster) findOnStorage(ctx context.Context, node string, vmid int, sto
 		p.Unclear = append(p.Unclear, volids...)
 		p.Reasons = append(p.Reasons, fmt.Sprintf("%s on storage %s of node %s: %s", strings.Join(volids, ", "), storage, node, why))
 	}
+
 	rows, err := cl.VolumesOf(ctx, node, storage, vmid)
 	if err != nil {
 		if p.Failed == nil && api.Unanswered(err) {
@@ -95,6 +96,7 @@ func (cl *Cluster) findOnStorage(ctx context.Context, node string, vmid int, sto
 		unclear(volids, "the storage could not be listed: "+err.Error())
 		return
 	}
+
 	var absent []string
 	for _, volid := range volids {
 		if slices.ContainsFunc(rows, func(row Volume) bool { return row.VolID == volid }) {
@@ -106,6 +108,7 @@ func (cl *Cluster) findOnStorage(ctx context.Context, node string, vmid int, sto
 	if len(absent) == 0 {
 		return
 	}
+
 	// The host silently leaves out volumes that the reader may not see.
 	sees, err := cl.seesDisks(ctx, storage, vmid)
 	switch {

@@ -139,13 +139,14 @@ func (cl *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volu
 	return cl.ReadVolumeAs(ctx, node, volid, Required)
 }
 
-// ReadVolumeAs is ReadVolume with another need than Required.
+// ReadVolumeAs is ReadVolume with a need other than Required.
 func (cl *Cluster) ReadVolumeAs(ctx context.Context, node, volid string, need Need) (*op.VolumeSeen, []Volume, error) {
 	storage, name, _ := strings.Cut(volid, ":")
 	rows, err := cl.volumesLike(ctx, node, storage, name, need)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, row := range rows {
 		if row.VolID != volid {
 			continue
@@ -160,6 +161,7 @@ func (cl *Cluster) ReadVolumeAs(ctx context.Context, node, volid string, need Ne
 		if !known {
 			return nil, nil, fmt.Errorf("storage %s of node %s doesn't report the size of %s", storage, node, volid)
 		}
+
 		v := &op.VolumeSeen{ID: volid, Size: size, Content: row.Content, Protected: bool(row.Protected)}
 		v.Damaged = row.Verification.State == "failed"
 		if row.CTime != nil {
@@ -170,6 +172,7 @@ func (cl *Cluster) ReadVolumeAs(ctx context.Context, node, volid string, need Ne
 		}
 		return v, rows, nil
 	}
+
 	if err := cl.WouldList(ctx, node, storage, name); err != nil {
 		v, err := cl.claimedVolume(ctx, node, volid, need, err)
 		return v, nil, err
@@ -221,6 +224,7 @@ func (cl *Cluster) missingPrivileges(ctx context.Context, storage, name string) 
 		}
 		return op.Because(rightsToSeeDisks(storage, owner)), nil
 	}
+
 	held, err := cl.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || held["Datastore.Allocate"] {
 		return op.Obstacle{}, err

@@ -44,6 +44,7 @@ func (s storage) relationTo(o storage) relation {
 	if a == "" || b == "" {
 		return maybeSameBacking
 	}
+
 	switch a {
 	case "lvm": // names are unique in a volume group, across its thin pools
 		return byName(s.VGName, o.VGName)

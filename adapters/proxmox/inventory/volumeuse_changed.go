@@ -18,10 +18,12 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 		lists[diskListKeyOf(node, guest, volid)] = new(listing)
 	}
 	readLists(ctx, h, lists)
+
 	var changed op.VolumeProblems
 	note := func(volid, format string, args ...any) {
 		changed = append(changed, op.VolumeProblem{Volume: volid, Why: fmt.Sprintf(format, args...)})
 	}
+
 	for _, was := range before.Volumes {
 		list := lists[diskListKeyOf(node, guest, was.ID)]
 		if list.err != nil {
@@ -43,6 +45,7 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 				node)
 		}
 	}
+
 	for _, volid := range before.Missing {
 		switch list := lists[diskListKeyOf(node, guest, volid)]; {
 		case list.err != nil && !cantUse(list.err):

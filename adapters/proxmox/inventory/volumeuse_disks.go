@@ -184,6 +184,7 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 	}
 	slices.Sort(there)
 	others := strings.Join(there, ", ")
+
 	wrong := func(format string, args ...any) {
 		l.seen.Wrong = append(l.seen.Wrong, op.VolumeProblem{Volume: volid, Why: fmt.Sprintf(format, args...)})
 	}
@@ -196,10 +197,12 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 	case here == nil:
 		return l.unlisted(ctx, at, volid)
 	}
+
 	now := sizeOf(here)
 	seen := l.listed(at, volid, here)
 	seen.Expected = size
 	l.seen.Volumes = append(l.seen.Volumes, seen)
+
 	if others != "" {
 		// If the nodes share the storage, deleting "the other one" would delete the volume. So the message
 		// names that case first.
@@ -208,6 +211,7 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 			"move its configuration there if necessary, and delete the other one",
 			l.node, sizeInWords(now), others, at.storage)
 	}
+
 	if size > 0 && now > 0 && !op.IsSimilarSize(size, now) {
 		tool := map[op.GuestType]string{op.QEMU: "qm disk", op.LXC: "pct"}[l.guest.Type]
 		wrong("on node %s it has %d bytes, but the guest's configuration says %d; "+

@@ -19,6 +19,7 @@ func (st *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int
 	at := slices.SortedFunc(maps.Keys(st.sizes), func(a, b nodeStorage) int {
 		return cmp.Or(strings.Compare(a.storage, b.storage), strings.Compare(a.node, b.node))
 	})
+
 	var found []string
 	asked := make(map[string]bool) // storages that all nodes share
 	for _, s := range at {
@@ -30,6 +31,7 @@ func (st *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int
 			if err != nil {
 				continue
 			}
+
 			asked[s.storage] = st.Everywhere(s.storage)
 			for _, row := range rows {
 				isOwners := row.VMID != nil && int(*row.VMID) == owner

@@ -19,6 +19,7 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 	if err != nil {
 		return nil, err
 	}
+
 	holds := func(place string) bool { return m.onPool(node, p, devicePath(place)) }
 	var likely, disks []string
 	for _, s := range m.rows {
@@ -26,6 +27,7 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 		if !isFolderOnPool || slices.Contains(p.Storages, s.Name) {
 			continue
 		}
+
 		// A snapshot's memory, or the disk of a guest that has moved, is in no configuration of this node.
 		rows, err := h.ListVolumes(ctx, node, s.Name)
 		if err != nil {
@@ -38,6 +40,7 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 			}
 		}
 	}
+
 	// Another node may have a pool of the same name, with its own volumes.
 	s := referenceSearch{Nodes: []string{node}, raw: true}
 	if slices.ContainsFunc(slices.Concat(p.Storages, likely), m.Everywhere) {
@@ -48,6 +51,7 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 		if strings.HasPrefix(r.Value, "/") {
 			return here && holds(r.Value)
 		}
+
 		storage, _, _ := strings.Cut(r.Value, ":")
 		isDisk := op.Target{Volume: r.Value}.Owner() != 0
 		isLikelyOnPool := isDisk && slices.Contains(likely, storage)
@@ -56,6 +60,7 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 		}
 		return isDisk && here && !m.isDefined(storage, node)
 	}
+
 	found, _, err := findReferences(ctx, h, s)
 	return append(disks, referenceTexts(found)...), err
 }
@@ -67,11 +72,12 @@ var (
 )
 
 // onPool reports whether a path of a node may lead to a pool. The API shows neither mount points nor the thin pool of a
-// logical volume, so names have to do.
+// logical volume, so the check relies on names.
 func (st *Storages) onPool(node string, p op.PoolSeen, place string) bool {
 	if slices.ContainsFunc(p.Members, func(member string) bool { return overlap(devicePath(member), place) }) {
 		return true
 	}
+
 	remote := false
 	for _, s := range st.rows {
 		under := func(folder string) bool { return folder != "" && isUnder(place, path.Clean(folder)) }
@@ -83,6 +89,7 @@ func (st *Storages) onPool(node string, p op.PoolSeen, place string) bool {
 			remote = true
 		}
 	}
+
 	switch p.Kind {
 	case op.ZFS:
 		namesPool := !remote && hasComponent(place, p.Name)

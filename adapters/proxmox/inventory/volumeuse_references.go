@@ -117,12 +117,14 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	if err != nil {
 		return nil, SkippedGuests{}, err
 	}
+
 	refers := s.Refers
 	s.Refers = func(r Reference) bool {
 		return strings.HasPrefix(r.Value, interfacePrefix) == s.interfaces && refers(r)
 	}
 	l := &runningSearch{referenceSearch: s, host: h, began: api.ReadSince(ctx), off: make(map[string]bool)}
 	l.shared = host.SharedSince(ctx, l.began)
+
 	if err := l.ownersListed(ctx, guests, s.owners); err != nil {
 		return nil, SkippedGuests{}, err
 	}
@@ -133,6 +135,7 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 			found = append(found, Reference{Guest: g, where: where})
 		}
 	}
+
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
 		return nil, SkippedGuests{}, err
@@ -150,17 +153,20 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 		}
 		return true
 	})
+
 	if len(away) > 0 && !s.skipUnreadable {
 		return nil, SkippedGuests{},
 			fmt.Errorf("can't check whether a guest uses it: %s can't be read, as their nodes are off: turn them on",
 				strings.Join(host.ShortenUnread(offlineTexts(away)), "; "))
 	}
+
 	l.away, l.found = away, found
 	h.sortByLastRead(guests)
 	byNode := make(map[string][]Placement)
 	for _, g := range guests {
 		byNode[g.Node] = append(byNode[g.Node], g)
 	}
+
 	var readers sync.WaitGroup
 	for _, guests := range byNode {
 		next := make(chan Placement, len(guests))
@@ -207,6 +213,7 @@ func (l *runningSearch) read(ctx context.Context, g Placement) {
 	if skip {
 		return
 	}
+
 	since := l.shared
 	if slices.Contains(l.owners, g.Guest.VMID) {
 		since = l.began // the likeliest user
@@ -218,11 +225,13 @@ func (l *runningSearch) read(ctx context.Context, g Placement) {
 	if IsNoGuest(err, g.Node, g.Guest) {
 		named, err = l.follow(ctx, g.Guest.VMID)
 	}
+
 	unanswered := err != nil && api.Unanswered(err)
 	off := false
 	if unanswered && l.skipUnreadable {
 		off = !l.needs(g.Node) || l.isOff(ctx, g.Node)
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -328,6 +337,7 @@ func (l *runningSearch) namedBy(ctx context.Context, g Placement, since time.Tim
 		}
 		found = append(found, references(g, "", more)...)
 	}
+
 	if !slices.Contains(l.owners, g.Guest.VMID) {
 		return found, nil
 	}

@@ -112,6 +112,7 @@ func (st *Storages) blockedByNewerSnapshots(
 	if err != nil {
 		return nil, err
 	}
+
 	newer := make(map[string][]string) // by volume
 	list := st.host.ListOnce()
 	for _, name := range descendants(rows, seen.Snapshot.Name) {
@@ -123,6 +124,7 @@ func (st *Storages) blockedByNewerSnapshots(
 			newer[volid] = append(newer[volid], api.Clip(name))
 		}
 	}
+
 	var problems op.VolumeProblems
 	for _, volid := range volids {
 		if names := slices.Compact(newer[volid]); len(names) > 0 {

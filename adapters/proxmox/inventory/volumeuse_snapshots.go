@@ -59,6 +59,7 @@ func ObserveForeignMemory(ctx context.Context, h *Cluster, guest op.Guest, seen 
 	if err != nil {
 		return err
 	}
+
 	var foreign []string
 	list := h.ListOnce()
 	for _, row := range rows {
@@ -76,6 +77,7 @@ func ObserveForeignMemory(ctx context.Context, h *Cluster, guest op.Guest, seen 
 	if len(foreign) == 0 {
 		return nil
 	}
+
 	m, err := ReadStorages(ctx, h)
 	if err != nil {
 		return err

@@ -113,6 +113,7 @@ func (st *Storages) related(ctx context.Context, node, storage string) ([]relate
 		if k == unrelated || s.Name == storage {
 			continue
 		}
+
 		r := relatedStorage{storage: s, relation: k, node: node}
 		if !s.On(node) {
 			// Other nodes only have the same volumes on a shared storage.
@@ -121,6 +122,7 @@ func (st *Storages) related(ctx context.Context, node, storage string) ([]relate
 			}
 			r.node, _, _ = strings.Cut(s.Nodes, ",")
 		}
+
 		if k == maybeSameBacking {
 			alike, err := st.similarInSize(ctx, nodeStorage{node, storage}, nodeStorage{r.node, s.Name})
 			if err != nil {
@@ -170,6 +172,7 @@ func (st *Storages) isSame(ctx context.Context, at nodeStorage, name string, oth
 			return false, nil
 		}
 	}
+
 	moved, err := st.movedBetween(ctx, at, other, op.ParseVolumeName(name).DiskOwner)
 	return !moved && err == nil, err
 }
@@ -217,6 +220,7 @@ func (st *Storages) Names(ctx context.Context, node, volid string) ([]string, er
 	if err != nil {
 		return nil, err
 	}
+
 	for _, r := range relatives {
 		if r.relation > maybeSameBacking {
 			if st.byName(storage).names(r.storage) {
@@ -224,6 +228,7 @@ func (st *Storages) Names(ctx context.Context, node, volid string) ([]string, er
 			}
 			continue
 		}
+
 		// Asking an unavailable storage may take long.
 		size, err := st.size(ctx, r.node, r.Name)
 		if err != nil {
@@ -232,6 +237,7 @@ func (st *Storages) Names(ctx context.Context, node, volid string) ([]string, er
 		if size == 0 {
 			continue
 		}
+
 		switch same, err := st.isSame(ctx, nodeStorage{node, storage}, name, nodeStorage{r.node, r.Name}); {
 		case IsPrivilegeError(err):
 			return nil, err
@@ -239,6 +245,7 @@ func (st *Storages) Names(ctx context.Context, node, volid string) ([]string, er
 			all = append(all, r.Name)
 		}
 	}
+
 	slices.Sort(all)
 	return slices.Compact(all), nil
 }

@@ -72,6 +72,7 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 	if len(q.VolIDs) == 0 {
 		return nil, SkippedGuests{}, nil
 	}
+
 	s := referenceSearch{
 		Nodes: []string{q.Node}, owners: q.Owners, ignored: q.Own, skipUnreadable: q.SkipUnreadable,
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
@@ -87,6 +88,7 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 		}
 		s.others = s.others || st.byName(storage).perhapsShared()
 	}
+
 	names := st.namesOf(q.Node, q.VolIDs)
 	s.Refers = func(r Reference) bool {
 		isOwn := q.Own != nil && r.Guest.Guest == *q.Own
@@ -96,6 +98,7 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 	if err != nil {
 		return nil, SkippedGuests{}, err
 	}
+
 	var uses []VolumeUse
 	for _, r := range found {
 		uses = append(uses, names.uses(ctx, r)...)
@@ -167,12 +170,14 @@ func (n volumeNames) uses(ctx context.Context, r Reference) (uses []VolumeUse) {
 		}
 		return uses
 	}
+
 	storage, name, _ := strings.Cut(r.Value, ":")
 	for _, volid := range n.byName[withoutBase(name)] {
 		if means, whyUncertain := g.refersToSame(ctx, r, n.node, volid); means {
 			uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain})
 		}
 	}
+
 	base := Reference{Guest: r.Guest, Value: storage + ":" + baseOf(name)}
 	for _, volid := range n.byName[baseOf(name)] {
 		if means, whyUncertain := g.refersToSame(ctx, base, n.node, volid); means {
@@ -202,6 +207,7 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 	own, theirs := st.byName(storage), st.byName(other)
 	k := own.relationTo(theirs)
 	at := nodeStorage{r.Guest.Node, other}
+
 	apart := r.Guest.Node != node && !st.Everywhere(own.Name) && !st.Everywhere(theirs.Name)
 	isSameStorageHere := k == sameBacking && theirs.On(node)
 	if apart && isSameStorageHere && !ownerless.MatchString(name) {
@@ -209,6 +215,7 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 			return true, why
 		}
 	}
+
 	switch {
 	case k == unrelated, apart && !(own.perhapsShared() && theirs.perhapsShared()):
 		return false, op.Obstacle{}
@@ -219,6 +226,7 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 	case theirs.On(node):
 		at.node = node
 	}
+
 	if k == maybeSameBacking {
 		switch alike, err := st.similarInSize(ctx, nodeStorage{node, storage}, at); {
 		case err != nil:
@@ -227,6 +235,7 @@ func (st *Storages) refersToSame(ctx context.Context, r Reference, node, volid s
 			return false, op.Obstacle{}
 		}
 	}
+
 	same, err := st.isSame(ctx, nodeStorage{node, storage}, name, at)
 	switch {
 	case err != nil:

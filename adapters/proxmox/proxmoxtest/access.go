@@ -16,18 +16,21 @@ func (r *ClassRig) SetUp(classes map[op.Class]access.Reach) {
 	if err != nil || len(unread) > 0 {
 		r.T.Fatalf("read the cluster's rights: %q, %v", unread, err)
 	}
+
 	setup := r.Host.Access.Setup(classes)
 	for _, line := range setup.Commands(have) {
 		if _, err := pveumtest.Run(r.Sim, line, "correct horse"); err != nil {
 			r.T.Fatal(err)
 		}
 	}
+
 	if have, _, err = r.Host.Access.ReadAccess(r.T.Context(), progress); err != nil {
 		r.T.Fatal(err)
 	}
 	if again := setup.Commands(have); len(again) > 0 {
 		r.T.Errorf("once the commands have run: got %q to be done, want nothing", again)
 	}
+
 	needs := access.Needs(r.Host.Mode(), classes)
 	if lacks, err := r.Host.Access.MissingPrivileges(r.T.Context(), needs); err != nil || len(lacks) > 0 {
 		r.T.Errorf("what is missing: got %+v, %v, want nothing", lacks, err)
@@ -42,6 +45,7 @@ func (r *ClassRig) OneOf(class op.Class) op.Intent {
 	r.T.Helper()
 	const volid = "local-lvm:vm-300-disk-0"
 	in := GuestIntent(class, pvesim.QEMU)
+
 	switch class { //nolint:exhaustive // the others have their own helper
 	case op.VolumeDelete:
 		r.Add(r.Sim.AddVolume(pvesim.Volume{VolID: volid, Node: "pve1", VMID: 300, Size: 1 << 30, Content: "images", Format: "raw"}))

@@ -49,6 +49,7 @@ func (r *ClassRig) WantScope(rule gate.BenignRule, kind pvesim.Kind, want gate.R
 	}
 	p, err := gate.Compile(gate.PolicyDocument{Version: 1, Benign: []gate.BenignRule{rule}}, 1)
 	r.Add(err)
+
 	for _, class := range rule.Classes {
 		if !ActsOn(class, kind) {
 			continue
@@ -59,6 +60,7 @@ func (r *ClassRig) WantScope(rule gate.BenignRule, kind pvesim.Kind, want gate.R
 		if auth == nil {
 			r.T.Fatalf("%s: %s: %s", class, d.Reason, d.Detail)
 		}
+
 		facts, err := r.Host.Facts(r.T.Context(), in.Target)
 		r.Add(err)
 		if d = gate.Permit(time.Now(), p, site, auth, facts); d.Reason != want || !strings.Contains(d.Detail, says) {

@@ -108,6 +108,7 @@ func (m method) match(got Call) (inPath map[string]string, fits bool) {
 	if len(have) < len(want) {
 		return nil, false
 	}
+
 	inPath = make(map[string]string)
 	for i, w := range want {
 		name, variable := strings.CutPrefix(w, "{")
@@ -120,6 +121,7 @@ func (m method) match(got Call) (inPath map[string]string, fits bool) {
 		case !variable:
 			continue
 		}
+
 		plain, err := url.PathUnescape(text)
 		if err != nil || plain == "" {
 			return nil, false
@@ -136,6 +138,7 @@ func (m method) complain(got Call, inPath map[string]string) op.Obstacle {
 	if got.Body && (m.Method == "GET" || m.Method == "DELETE") {
 		return op.Because("it has a body")
 	}
+
 	given := maps.Clone(inPath)
 	for name, values := range got.Params {
 		if _, twice := given[name]; twice || len(values) != 1 {
@@ -143,6 +146,7 @@ func (m method) complain(got Call, inPath map[string]string) op.Obstacle {
 		}
 		given[name] = values[0]
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		p, known := m.Parameters[name]
 		if !known {
@@ -158,6 +162,7 @@ func (m method) complain(got Call, inPath map[string]string) op.Obstacle {
 			return op.Becausef("parameter %s requires %s", name, p.Requires)
 		}
 	}
+
 	for name, p := range m.Parameters {
 		if _, there := given[name]; !there && !p.Optional {
 			return op.Becausef("parameter %s is missing", name)
@@ -209,6 +214,7 @@ func (p parameter) complain(text string) op.Obstacle {
 	default:
 		return op.Because("is of type " + p.Type + ", which this test does not know")
 	}
+
 	if len(p.Enum) > 0 && !slices.Contains(p.Enum, text) {
 		return op.Becausef("is not one of %q", p.Enum)
 	}

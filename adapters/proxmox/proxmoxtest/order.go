@@ -51,6 +51,7 @@ func NewClassRig(t *testing.T, own bool, change ...func(*pvesim.Options)) *Class
 	}
 	r.Rig = NewRig(t, append([]func(*pvesim.Options){clock}, change...)...)
 	record(r)
+
 	sight := []string{"VM.Audit", "VM.Config.Disk", "VM.Backup"}
 	r.Sim.AddRole("Cluster", "Sys.Audit", "Sys.Syslog", "Pool.Audit", "Datastore.Audit", "Datastore.AllocateSpace", "Datastore.Allocate")
 	if own {
@@ -69,6 +70,7 @@ func NewClassRig(t *testing.T, own bool, change ...func(*pvesim.Options)) *Class
 			"Datastore.Audit", "Datastore.AllocateSpace", "Datastore.Allocate")
 		r.Host = NewHost(t, r.Conf)
 	}
+
 	r.OldTask("pve1")
 	r.OldTask("pve2")
 	return r

@@ -24,6 +24,7 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 		g.Pool = "team"
 		g.Paused = about.Requires(class.Asleep)
 	})
+
 	r.Rig.Guest(kind, func(g *pvesim.Guest) {
 		g.VMID, g.Name = 106, "neighbour"
 		g.Disks = []string{"local-lvm:1"}
@@ -33,6 +34,7 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 		shared, foreign = "mp5", "mp7"
 	}
 	r.Sim.EditGuest(106, map[string]string{shared: shared107})
+
 	r.Volume(pvesim.Volume{VolID: "local-lvm:vm-107-disk-9", VMID: 107, Size: 3 << 30})
 	r.Sim.EditGuest(107, map[string]string{"unused0": "local-lvm:vm-107-disk-9", foreign: "local-lvm:vm-106-disk-0,size=1G"})
 	r.Sim.AddStorage(pvesim.Storage{
@@ -41,6 +43,7 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 	r.Sim.AddStorage(pvesim.Storage{
 		ID: "attic", Type: "nfs", Path: "/mnt/pve/attic", Content: []string{"backup"}, Shared: true, Disabled: true,
 	})
+
 	own := r.Backup(107)
 	r.Add(r.Sim.AddVolume(pvesim.Volume{
 		VolID: "local:backup/vzdump-" + string(kind) + "-107-2026_11_01-02_00_00.tar.zst",
@@ -48,15 +51,18 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 		Format: "tar.zst", Protected: true,
 	}))
 	r.Backup(106)
+
 	if r.Sim.AddReplication(107, "pve2") == "" || r.Sim.AddReplication(106, "pve2") == "" {
 		r.T.Fatal("no replication job")
 	}
 	r.Sim.AddBackupJob(106, 107)
 	r.Sim.AddBackupJob(107)
 	r.Sim.AddBackupJob(106)
+
 	r.Sim.AddUser("owner@pve", "")
 	r.Sim.Grant("/vms/107", "owner@pve", "PVEVMAdmin", true)
 	r.Sim.Grant("/vms/106", "owner@pve", "PVEVMUser", true)
+
 	switch c { //nolint:exhaustive // the others need nothing more
 	case op.RestoreOverwrite:
 		in.Params.Archive, in.Params.Storage = own, "local-lvm"
@@ -99,6 +105,7 @@ func FormatPlan(p op.Plan) string {
 			b.WriteByte('\n')
 		}
 	}
+
 	list("takes", p.TakesAway)
 	list("stops", p.Stops)
 	list("leaves", p.Remains)
@@ -108,6 +115,7 @@ func FormatPlan(p op.Plan) string {
 	for _, g := range p.Unknown {
 		fmt.Fprintf(&b, "  unknown %s: %s (taken away: %t)\n", g.What, g.Why, g.TakenAway)
 	}
+
 	if d, err := p.Digest(); err != nil {
 		fmt.Fprintf(&b, "  no digest: %v\n", err)
 	} else {

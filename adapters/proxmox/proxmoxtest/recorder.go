@@ -58,6 +58,7 @@ func (rec *recorder) before(next http.Handler) http.Handler {
 			return // the client hung up
 		}
 		req.Body = io.NopCloser(strings.NewReader(string(body)))
+
 		c := Call{
 			Method: req.Method, Path: strings.TrimPrefix(req.URL.EscapedPath(), "/api2/json"), Params: req.URL.Query(),
 			Token: strings.HasPrefix(req.Header.Get("Authorization"), "PVEAPIToken"), Body: len(body) > 0,
@@ -67,12 +68,14 @@ func (rec *recorder) before(next http.Handler) http.Handler {
 				c.Params[name] = append(c.Params[name], values...)
 			}
 		}
+
 		rec.mu.Lock()
 		if hook := rec.hooks[len(rec.calls)]; hook != nil {
 			hook()
 		}
 		rec.calls = append(rec.calls, c)
 		rec.mu.Unlock()
+
 		next.ServeHTTP(w, req)
 	})
 }

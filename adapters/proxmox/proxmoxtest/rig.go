@@ -31,25 +31,30 @@ func NewRig(t *testing.T, change ...func(*pvesim.Options)) *Rig {
 	for _, f := range change {
 		f(&options)
 	}
+
 	sim, err := pvesim.New(options)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(sim.Close)
+
 	srv, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", EachNode: true, Plain: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = srv.Close() })
+
 	sim.AddUser("svc@pve", "unused-password")
 	if _, err := sim.AddToken(Token, pvesim.Token{Secret: Secret}); err != nil {
 		t.Fatal(err)
 	}
+
 	sim.AddRole("Cluster", "Sys.Audit", "Pool.Audit", "Datastore.Audit")
 	sim.AddRole("Guests", "VM.Audit", "VM.Allocate", "VM.Config.Disk")
 	sim.AddPool("team", "")
 	sim.Grant("/", "svc@pve", "Cluster", true)
 	sim.Grant("/vms", "svc@pve", "Guests", true)
+
 	r := &Rig{T: t, Sim: sim}
 	r.Conf = proxmox.Config{BaseURL: srv.URL, Nodes: srv.URLs}
 	r.Host = NewHost(t, r.Conf)

@@ -139,6 +139,7 @@ func (r *Server) Serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
+
 		name := req.Method + " " + strings.TrimPrefix(req.RequestURI, "/api2/json")
 		r.mu.Lock()
 		r.seen = append(r.seen, name)
@@ -147,6 +148,7 @@ func (r *Server) Serve(conn net.Conn) {
 		}
 		a := r.answers[name]
 		r.mu.Unlock()
+
 		if a == nil && name == "GET /cluster/ha/status/current" { // it is asked after every NotQuorate
 			a = Data(`[{"id":"quorum","type":"quorum","node":"pve1","quorate":0}]`)
 		}
