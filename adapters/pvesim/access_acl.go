@@ -55,6 +55,7 @@ func permissions(c *accessCall) {
 			}
 		}
 	}
+
 	out := map[string]any{}
 	if c.Has("path") {
 		p := cluster.NormalizePath(c.Params["path"])
@@ -64,6 +65,7 @@ func permissions(c *accessCall) {
 		c.OK(out)
 		return
 	}
+
 	paths := map[string]bool{}
 	for _, p := range []string{"/", "/access", "/access/groups", "/nodes", "/pool", "/sdn", "/storage", "/vms"} {
 		paths[p] = true
@@ -71,6 +73,7 @@ func permissions(c *accessCall) {
 	for p := range a.ACL {
 		paths[p] = true
 	}
+
 	for id, p := range a.Pools {
 		if len(a.RolesAt(who, "/pool/"+id)) == 0 {
 			continue
@@ -83,6 +86,7 @@ func permissions(c *accessCall) {
 			paths["/storage/"+st] = true
 		}
 	}
+
 	for p := range paths {
 		if privs := a.Privileges(who, p); len(privs) > 0 {
 			out[p] = privs
@@ -174,6 +178,7 @@ func (c *accessCall) writeACL(path string) string {
 	if text := c.subjectsExist(); text != "" {
 		return text
 	}
+
 	who := slices.Concat(cluster.SplitList(c.Params["users"]), cluster.SplitList(c.Params["tokens"]))
 	for _, group := range cluster.SplitList(c.Params["groups"]) {
 		who = append(who, "@"+group)
@@ -337,6 +342,7 @@ func createUser(c *accessCall) {
 		c.FailParam("password", "value must be at least 8 characters long")
 		return
 	}
+
 	c.changeUsers("create user failed: ", func(a *cluster.UserConfig) string {
 		if a.Users[userid] != nil {
 			return "user '" + userid + "' already exists"
@@ -345,12 +351,14 @@ func createUser(c *accessCall) {
 			Password: c.Params["password"], Disabled: c.Has("enable") && !c.On("enable"),
 			Expire: int64(c.Int("expire", 0)), Tokens: map[string]*cluster.Token{},
 		}
+
 		for _, group := range cluster.SplitList(c.Params["groups"]) {
 			if a.Groups[group] == nil {
 				return "no such group '" + group + "'"
 			}
 			a.Groups[group][userid] = true
 		}
+
 		a.Changed()
 		return ""
 	})

@@ -41,6 +41,7 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 	attrs := map[string]cluster.Param{"comment": cluster.StringParam, "expire": cluster.NaturalParam, "privsep": cluster.BooleanParam}
 	change := maps.Clone(attrs)
 	change["delete"], change["regenerate"] = cluster.StringListParam, cluster.BooleanParam
+
 	return []cluster.Method{
 		cluster.Post("/access/ticket", cluster.Method{Open: true, Protected: true, Handle: s.with(login), Params: map[string]cluster.Param{
 			"username": cluster.Required(cluster.StringParam),
@@ -224,12 +225,14 @@ func createToken(c *accessCall) {
 		c.FailParam("tokenid", "Token already exists.")
 		return
 	}
+
 	full := c.Params["userid"] + "!" + name
 	wanted := cluster.Token{Comment: c.Params["comment"], Privsep: c.Params["privsep"] != "0", Expire: c.newExpiry()}
 	if refusal := c.refuseToken(nil, wanted); refusal != "" {
 		c.Fail("generating token failed: " + refusal)
 		return
 	}
+
 	text := ""
 	var t *cluster.Token
 	c.s.cluster.WriteUsers(c.Node, func() {
@@ -265,6 +268,7 @@ func updateToken(c *accessCall) {
 		if c.Has("privsep") {
 			t.Privsep = c.On("privsep")
 		}
+
 		for _, k := range cluster.SplitList(c.Params["delete"]) {
 			switch k {
 			case "comment":
@@ -275,9 +279,11 @@ func updateToken(c *accessCall) {
 				t.Privsep = true
 			}
 		}
+
 		if refusal := c.refuseToken(&was, *t); refusal != "" {
 			return nil, refusal
 		}
+
 		out := c.echo(t)
 		if c.On("regenerate") {
 			t.Secret = c.s.cluster.Random.UUID()
@@ -306,6 +312,7 @@ func (c *accessCall) changeToken(prefix string, write func(*cluster.Token) (out 
 		c.Fail(c.noToken())
 		return
 	}
+
 	var out any
 	text := ""
 	c.s.cluster.WriteUsers(c.Node, func() {

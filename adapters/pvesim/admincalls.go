@@ -52,6 +52,7 @@ func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 	change := NodeControl{
 		Up: in.Up, Quorate: in.Quorate, Behind: in.Behind, ReloadProxy: in.Reload, KillProxy: in.Kill, RestartDaemon: in.Restart,
 	}
+
 	var known bool
 	if change.Proxy, known = states[in.Proxy]; !known {
 		return fmt.Errorf("proxy: unknown state %q", in.Proxy)
@@ -59,6 +60,7 @@ func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 	if change.Daemon, known = states[in.Daemon]; !known {
 		return fmt.Errorf("daemon: unknown state %q", in.Daemon)
 	}
+
 	if in.Skew != "" {
 		skew, err := time.ParseDuration(in.Skew)
 		if err != nil {
@@ -66,6 +68,7 @@ func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 		}
 		change.Skew = &skew
 	}
+
 	if err := s.Node(r.PathValue("node"), change); err != nil {
 		return notFound("%w", err)
 	}

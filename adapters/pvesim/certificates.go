@@ -60,6 +60,7 @@ func (s *Sim) Renew(node string, r Renewal) (Renewed, error) {
 	if len(listeners) == 0 || listeners[0].authority == nil {
 		return Renewed{}, fmt.Errorf("renew the certificate of %s: no such node serves TLS", node)
 	}
+
 	var by *authority
 	var err error
 	switch r.Issuer {
@@ -74,6 +75,7 @@ func (s *Sim) Renew(node string, r Renewal) (Renewed, error) {
 	if err != nil {
 		return Renewed{}, err
 	}
+
 	if len(r.Names) == 0 {
 		host, _, _ := net.SplitHostPort(listeners[0].addr)
 		r.Names = ownNames(node, host)
@@ -82,11 +84,13 @@ func (s *Sim) Renew(node string, r Renewal) (Renewed, error) {
 	if err != nil {
 		return Renewed{}, err
 	}
+
 	der := pair.Certificate[0]
 	made := Renewed{Fingerprint: fingerprintOf(der), PEM: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))}
 	if by != nil {
 		made.IssuerPEM = string(by.pem)
 	}
+
 	if !r.Unlisted { // the file comes before the reload
 		s.clock.Do(func() { s.cluster.Nodes[node].Fingerprint = made.Fingerprint })
 	}

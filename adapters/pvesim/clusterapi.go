@@ -74,6 +74,7 @@ func clusterResources(c *call) {
 			}
 		}
 	}
+
 	if kind == "" || kind == "node" {
 		for _, n := range c.s.cluster.Order {
 			m := c.s.nodeRow(c, n)
@@ -83,6 +84,7 @@ func clusterResources(c *call) {
 			out = append(out, m)
 		}
 	}
+
 	if kind == "" || kind == "storage" {
 		out = append(out, c.storageResources()...)
 	}
@@ -107,10 +109,12 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 	if state := c.s.guests.HAManagerState(g.VMID); state != "" {
 		m["hastate"] = state
 	}
+
 	st := c.s.guests.LastStatus(g)
 	if st == nil {
 		return m
 	}
+
 	m["name"] = st.Name
 	m["status"] = st.Status
 	m["template"] = st.Template
@@ -177,6 +181,7 @@ func listPools(c *call, inPath bool) {
 		if filteredOut || !c.Can("/pool/"+id, "Pool.Audit") {
 			continue
 		}
+
 		m := map[string]any{"poolid": id}
 		if a.Pools[id].Comment != "" {
 			m["comment"] = a.Pools[id].Comment
@@ -186,6 +191,7 @@ func listPools(c *call, inPath bool) {
 		}
 		out = append(out, m)
 	}
+
 	if want != "" && len(out) == 0 {
 		if a.Pools[want] != nil {
 			c.Forbid("Permission check failed (/pool/" + want + ", Pool.Audit)")
@@ -194,6 +200,7 @@ func listPools(c *call, inPath bool) {
 		c.Fail("pool '" + want + "' does not exist")
 		return
 	}
+
 	if inPath {
 		c.OK(out[0])
 		return

@@ -100,10 +100,12 @@ func setOptions(c *call) {
 		}
 		set[name] = text
 	}
+
 	if !c.Node.Quorate {
 		c.Fail("cfs-lock 'file-datacenter_cfg' error: no quorum!")
 		return
 	}
+
 	options := c.s.cluster.Options
 	maps.Copy(options, set)
 	for _, name := range cluster.SplitList(c.Params["delete"]) {

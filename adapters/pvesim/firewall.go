@@ -81,6 +81,7 @@ func (f firewalls) ruleMethods(path string, of owner, on func(...string) func(*c
 	}
 	params["type"] = cluster.Required(cluster.EnumParam("in", "out", "forward", "group"))
 	params["action"] = cluster.Required(cluster.StringParam)
+
 	list := func(c *cluster.Call) {
 		all := rows{}
 		for pos, rule := range f.rules[of(c)] {
@@ -89,6 +90,7 @@ func (f firewalls) ruleMethods(path string, of owner, on func(...string) func(*c
 		}
 		c.OK(all)
 	}
+
 	add := func(c *cluster.Call) {
 		// Even the set management must be defined before a rule can name it.
 		set, isSet := strings.CutPrefix(c.Params["source"], "+")
@@ -96,11 +98,13 @@ func (f firewalls) ruleMethods(path string, of owner, on func(...string) func(*c
 			c.FailParam("source", "no such ipset '"+set+"'")
 			return
 		}
+
 		rule := row{"enable": 0}
 		copyFirewallParams(c, rule, texts...)
 		f.rules[of(c)] = slices.Insert(f.rules[of(c)], 0, rule) // a new rule comes first
 		c.OK(nil)
 	}
+
 	return []cluster.Method{
 		cluster.Get(path, cluster.Method{Perm: on("Sys.Audit"), Handle: list}),
 		cluster.Post(path, cluster.Method{Protected: true, Perm: on("Sys.Modify"), Params: params, Handle: add}),

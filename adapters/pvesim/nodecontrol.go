@@ -53,7 +53,8 @@ func (s *Sim) Node(name string, change NodeControl) error {
 		power = s.changeNode(n, change)
 		servers = s.servers[n]
 	})
-	// Outside the mutex, as the listeners' handlers take it.
+
+	// This runs outside the mutex, because the listeners' handlers take it.
 	if power != nil {
 		err = power()
 	}
@@ -73,6 +74,7 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 	if ch.Skew != nil {
 		n.Skew = *ch.Skew
 	}
+
 	if ch.Quorate != nil || ch.RestartDaemon {
 		n.StaleStatus = false
 	}
@@ -87,6 +89,7 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 			n.Freeze()
 		}
 	}
+
 	if ch.Behind != nil {
 		if *ch.Behind {
 			n.Freeze()
@@ -94,6 +97,7 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 			n.Thaw()
 		}
 	}
+
 	if ch.Up != nil && *ch.Up == n.Down {
 		power = s.switchPower(n, *ch.Up)
 	}
@@ -104,6 +108,7 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 			t.Interrupt()
 		}
 	}
+
 	if ch.Proxy != 0 {
 		n.Proxy = ch.Proxy
 		n.Resume(ch.Proxy, &n.Stalled)
@@ -125,6 +130,7 @@ func (s *Sim) switchPower(n *cluster.Node, up bool) func() error {
 				s.guests.NoteStatus(g)
 			}
 		}
+
 		return func() error {
 			for _, sv := range servers {
 				if err := sv.Open(); err != nil {
@@ -134,6 +140,7 @@ func (s *Sim) switchPower(n *cluster.Node, up bool) func() error {
 			return nil
 		}
 	}
+
 	n.DownSince = s.clock.Now()
 	n.Waiting, n.Stalled = nil, nil
 	for _, t := range s.tasks.LogOf(n).Running() {
@@ -144,6 +151,7 @@ func (s *Sim) switchPower(n *cluster.Node, up bool) func() error {
 			g.Running = false
 		}
 	}
+
 	return func() error {
 		for _, sv := range servers {
 			sv.Stop()

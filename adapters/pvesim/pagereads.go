@@ -66,6 +66,7 @@ func (s *Sim) pageMethods() []cluster.Method {
 				c.Fail("binary not installed: /usr/bin/ceph-mon")
 			}}),
 	}
+
 	for _, r := range constantReads {
 		out = append(out, cluster.Get(r.path, cluster.Method{Perm: r.perm, Params: r.params, Handle: func(c *cluster.Call) {
 			c.OK(r.data)
@@ -125,6 +126,7 @@ func backupDefaults(c *call) {
 	for name, value := range c.Node.BackupDefaults {
 		out[name] = value
 	}
+
 	// The host doesn't activate the storage for this, so it may be disabled or on other nodes.
 	id := cmp.Or(c.Params["storage"], c.Node.BackupDefaults["storage"], "local")
 	st := c.s.storages.Stores[id]
@@ -136,6 +138,7 @@ func backupDefaults(c *call) {
 		c.Fail("can't use storage '" + id + "' for backups - wrong content type")
 		return
 	}
+
 	out["storage"] = id
 	if st.Path != "" {
 		out["dumpdir"] = st.Path + "/dump"

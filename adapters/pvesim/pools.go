@@ -56,6 +56,7 @@ func (c *call) whyPoolStays() string {
 	if users.Pools[id] == nil {
 		return "pool '" + id + "' does not exist"
 	}
+
 	var objections []string
 	for _, vmid := range cluster.SplitList(c.Params["vms"]) {
 		objections = append(objections, c.Rights().Any("/vms/"+vmid, "Permissions.Modify", "VM.Allocate"))
@@ -71,6 +72,7 @@ func (c *call) whyPoolStays() string {
 			objections = append(objections, c.Rights().All("/pool/"+now, "Pool.Allocate"))
 		}
 	}
+
 	for _, storage := range cluster.SplitList(c.Params["storage"]) {
 		objections = append(objections, c.Rights().Any("/storage/"+storage, "Permissions.Modify", "Datastore.Allocate"))
 		switch member := users.Pools[id].Storages[storage]; {

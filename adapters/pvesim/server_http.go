@@ -82,8 +82,8 @@ func overlong(r *http.Request) bool {
 	return true
 }
 
-// writeReply sends a reply. Package http supports neither custom reason phrases nor replies without a length, so Write formats
-// errors itself. It closes the connection after them, like the real server.
+// writeReply sends a reply. Package http supports neither custom reason phrases nor replies without a length, so writeReply
+// formats errors itself. It closes the connection after them, like the real server.
 func writeReply(w http.ResponseWriter, r *http.Request, now time.Time, resp cluster.Response) {
 	h := w.Header()
 	h.Set("Server", "pve-api-daemon/3.0")
@@ -95,10 +95,12 @@ func writeReply(w http.ResponseWriter, r *http.Request, now time.Time, resp clus
 	if resp.ContentType != "" {
 		h.Set("Content-Type", resp.ContentType)
 	}
+
 	hj, canHijack := w.(http.Hijacker)
 	if resp.Cut && !canHijack {
 		panic(http.ErrAbortHandler)
 	}
+
 	succeeded := resp.Status < 400 && !resp.Cut
 	if !canHijack || succeeded {
 		if resp.ByDaemon {
@@ -111,10 +113,12 @@ func writeReply(w http.ResponseWriter, r *http.Request, now time.Time, resp clus
 		if !resp.NoLength {
 			h.Set("Content-Length", strconv.Itoa(len(resp.Body)))
 		}
+
 		w.WriteHeader(resp.Status)
 		_, _ = w.Write(resp.Body) // fails only if the client has hung up
 		return
 	}
+
 	conn, buf, err := hj.Hijack()
 	if err != nil {
 		panic(http.ErrAbortHandler)
@@ -158,6 +162,7 @@ func readUpload(r *http.Request, body io.Reader) (*cluster.Upload, error) {
 	if err != nil || kind != "multipart/form-data" {
 		return nil, errNoUpload
 	}
+
 	form := multipart.NewReader(body, params["boundary"])
 	u := &cluster.Upload{Fields: map[string]string{}}
 	for {
@@ -173,6 +178,7 @@ func readUpload(r *http.Request, body io.Reader) (*cluster.Upload, error) {
 			u.Fields[part.FormName()] = string(text)
 			continue
 		}
+
 		sum := sha256.New()
 		u.Name = part.FileName()
 		if u.Size, err = io.Copy(sum, part); err != nil {

@@ -75,6 +75,7 @@ func (ns *nodeListener) Open() error {
 	if ns.srv != nil {
 		return nil
 	}
+
 	l, err := ns.listen()
 	if err != nil {
 		return err
@@ -86,12 +87,14 @@ func (ns *nodeListener) Open() error {
 			GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return ns.tls.Load(), nil },
 		})
 	}
+
 	srv := &http.Server{
 		Handler: http.HandlerFunc(ns.serve), IdleTimeout: idle, ReadHeaderTimeout: idle,
 		ErrorLog:    log.New(io.Discard, "", 0),
 		ConnState:   ns.conns.note,
 		ConnContext: countRequests,
 	}
+
 	done := make(chan struct{})
 	ns.srv, ns.done = srv, done
 	go func() {

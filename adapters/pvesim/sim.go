@@ -65,11 +65,13 @@ func New(o Options) (*Sim, error) {
 		o.Now = time.Now
 		o.AfterFunc = func(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }
 	}
+
 	c := cluster.NewScheduler(o.Now, o.AfterFunc)
 	tools := cluster.Tools{
 		Clock: c, Random: cluster.NewRandom(o.Seed), Pace: o.Pace, Faults: cluster.NewFaults(c),
 		Effects: cluster.NewEffectLog(c), Locks: cluster.NewLockFiles(c),
 	}
+
 	key := tools.Random.Key() // first, so that a seed keeps its ids
 	cl, err := cluster.New(cmp.Or(o.Cluster, "lab"), o.Nodes, tools)
 	if err != nil {
@@ -78,6 +80,7 @@ func New(o Options) (*Sim, error) {
 	if cl.Version, err = cluster.ParseRelease(o.Release); err != nil {
 		return nil, fmt.Errorf("simulated cluster: %w", err)
 	}
+
 	s := &Sim{clock: c, cluster: cl, servers: map[*cluster.Node][]*nodeListener{}, cephPools: map[string]map[string]string{}}
 	s.api = cluster.NewService(cl, key, o.AuthDelay, o.OnAdmit)
 	s.api.OnRequest = o.OnRequest
@@ -85,9 +88,11 @@ func New(o Options) (*Sim, error) {
 	s.storages = storage.New(cl, s.tasks)
 	s.guests = guest.New(cl, s.api, s.tasks, s.storages)
 	s.backups = guest.NewBackups(cl, s.api, s.tasks, s.storages, s.guests)
+
 	users := newAccessCalls(cl, s.api)
 	s.api.Add(s.methods(), s.datacenterMethods(), s.pageMethods(), s.shellMethods(), firewallMethods(), users.Methods(),
 		s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods(), s.poolMethods(), s.cephMethods())
+
 	s.storages.AddStorage(Storage{
 		ID: "local", Type: "dir", Path: "/var/lib/vz",
 		Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1",

@@ -34,6 +34,7 @@ func (s *Service) authenticate(n *Node, req *Request, csrf bool) (auth, refusal 
 		}
 		return userid, ""
 	}
+
 	text, ok := tokenText(req.Header)
 	if !ok {
 		return "", refusedNoTicket
@@ -43,6 +44,7 @@ func (s *Service) authenticate(n *Node, req *Request, csrf bool) (auth, refusal 
 	if !ok || t == nil || subtle.ConstantTimeCompare([]byte(t.Secret), []byte(secret)) != 1 {
 		return "", refusedAuth
 	}
+
 	userid, _ := SplitToken(id)
 	now := n.Now().Unix()
 	expired := t.Expire != 0 && now > t.Expire

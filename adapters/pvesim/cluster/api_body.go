@@ -27,6 +27,7 @@ func ReadParameters(req Request) (map[string]Value, Response, bool) {
 	ctype, _, _ := strings.Cut(strings.Join(req.Header.Values("Content-Type"), ", "), ",")
 	ctype, _, _ = strings.Cut(ctype, ";")
 	ctype = strings.TrimSpace(ctype)
+
 	switch {
 	case len(req.Body) > 0 && !writes:
 		return nil, PlainResponse(501, "Unexpected content for method '"+req.Method+"'"), true
@@ -42,6 +43,7 @@ func ReadParameters(req Request) (map[string]Value, Response, bool) {
 	if refused {
 		return nil, refusal, true
 	}
+
 	maps.Copy(params, decodeURLEncoded(req.Query))
 	delete(params, "_dc")
 	return params, Response{}, false
@@ -60,16 +62,19 @@ func decodeURLEncoded(data string) map[string]Value {
 	if data == "" {
 		return params
 	}
+
 	for _, pair := range separators.Split(data, -1) {
 		fields := strings.SplitN(pair, "=", 3)
 		for i, f := range fields {
 			fields[i] = unescape(strings.ReplaceAll(f, "+", " "))
 		}
+
 		name := fields[0]
 		if len(fields) == 1 {
 			params[name] = Value{Form: "null"}
 			continue
 		}
+
 		text := strings.ToValidUTF8(fields[1], "\uFFFD")
 		switch old, there := params[name]; {
 		case !there || old.Form == "null":

@@ -60,12 +60,14 @@ func (s *Service) work(c *Call, then func()) {
 	if c.m.Takes != nil {
 		takes += c.m.Takes(c)
 	}
+
 	at := daemonOf{c.Node, c.m.Protected && !s.cluster.Load.OneQueue}
 	w := s.workers[at]
 	if w == nil {
 		w = &workers{}
 		s.workers[at] = w
 	}
+
 	if takes == 0 && w.busy < workersPerDaemon {
 		then()
 		return
@@ -73,6 +75,7 @@ func (s *Service) work(c *Call, then func()) {
 	if c.m.Protected || c.Node != c.front {
 		s.cluster.Clock.After(proxyTimeout, func() { c.Answer(bare(596, "Connection timed out")) })
 	}
+
 	arrived := s.cluster.Clock.Now()
 	w.waiting = append(w.waiting, func(free time.Time) {
 		// In real time, timers fire late, and answers take time to compute. Neither may slow the calls that wait.

@@ -23,11 +23,13 @@ func (s *Service) interceptBy(faults []*InjectedFault, c *Call, n *Node, point s
 	if c.Auth == "" {
 		target.Auth = claimed(c.Request.Header)
 	}
+
 	for i, in := range faults {
 		f := &in.Fault
 		if !in.Matches(target) {
 			continue
 		}
+
 		switch {
 		case point == PointFork && f.strikesAtFork():
 			in.Strike()
@@ -95,6 +97,7 @@ func (c *Call) answerEarly(f *Fault) {
 func (s *Service) applyReplyFaults(c *Call, r Response, send func(Response)) {
 	armed := c.injected
 	c.injected = nil
+
 	for _, in := range armed {
 		f := &in.Fault
 		switch {
@@ -115,6 +118,7 @@ func (s *Service) applyReplyFaults(c *Call, r Response, send func(Response)) {
 			}
 		}
 	}
+
 	send(r)
 }
 
@@ -127,6 +131,7 @@ func madeUp(f *Fault) Response {
 		595: "No route to host", 596: "Connection timed out", 597: "Connection reset by peer", 599: "Too many redirections",
 	}
 	r.Reason = cmp.Or(r.Reason, reasons[f.Status])
+
 	switch {
 	case f.Body != "":
 		r.ContentType = "application/json;charset=UTF-8"

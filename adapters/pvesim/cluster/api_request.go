@@ -144,6 +144,7 @@ func (c *Call) authenticate() {
 		c.refuseUnreadable()
 		return
 	}
+
 	m, vars, found := c.s.route(c.Request.Method, c.Path)
 	c.m, c.vars = m, vars
 	if !found || !m.Open {
@@ -157,12 +158,14 @@ func (c *Call) authenticate() {
 	if c.recordIndex >= 0 {
 		c.s.requests[c.recordIndex].Auth = c.Auth
 	}
+
 	raw, refusal, refused := ReadParameters(c.Request)
 	if refused {
 		c.Answer(refusal)
 		return
 	}
 	c.raw = withUpload(raw, c.Request.Upload)
+
 	if !found {
 		c.failPlainMessage(501, "Method '"+c.Request.Method+" "+c.Path+"' not implemented")
 		return
@@ -170,11 +173,13 @@ func (c *Call) authenticate() {
 	if !c.permitted(c.front) {
 		return
 	}
+
 	name, proxied := vars["node"]
 	if !proxied || name == "localhost" || name == c.front.Name {
 		c.toDaemon()
 		return
 	}
+
 	if c.Request.Header.Get("PVEDisableProxy") != "" {
 		c.Answer(Response{Status: 500, Reason: "proxy loop detected", Body: []byte("proxy loop detected")})
 		return
@@ -268,6 +273,7 @@ func (c *Call) execute() {
 	if c.recordIndex >= 0 {
 		c.s.requests[c.recordIndex].Executed = true
 	}
+
 	params, errs, fatal := Parameters{Known: c.m.Params, Also: c.m.Also, Version: c.s.cluster.Version}.Validate(c.vars, c.raw)
 	if fatal != "" {
 		c.Fail(fatal)
@@ -277,10 +283,12 @@ func (c *Call) execute() {
 		c.FailParams(errs)
 		return
 	}
+
 	c.Params = params
 	if n, ok := params["node"]; ok && n == "localhost" {
 		params["node"] = c.Node.Name
 	}
+
 	c.s.work(c, func() {
 		if !c.NodeWentDown() {
 			c.m.Handle(c)

@@ -64,6 +64,7 @@ func (s *Scheduler) After(d time.Duration, f func()) (cancel func()) {
 	if s.closed {
 		return func() {}
 	}
+
 	t := &timer{}
 	s.timers[t] = struct{}{}
 	t.stop = s.afterFunc(d, func() {
@@ -75,6 +76,7 @@ func (s *Scheduler) After(d time.Duration, f func()) (cancel func()) {
 		delete(s.timers, t)
 		f()
 	})
+
 	return func() {
 		if _, pending := s.timers[t]; pending {
 			delete(s.timers, t)

@@ -127,6 +127,7 @@ func (p Param) Complaint(v Value) string {
 	if v.Form != "" {
 		got = v.Form
 	}
+
 	switch p.Kind {
 	case "boolean":
 		isBit := got == "0" || got == "1"
@@ -152,6 +153,7 @@ func (p Param) Complaint(v Value) string {
 			return "type check ('string') failed - got " + got
 		}
 	}
+
 	if p.Enum != nil && !slices.Contains(p.Enum, got) {
 		return "value '" + got + "' does not have a value in the enumeration '" + strings.Join(p.Enum, ", ") + "'"
 	}
@@ -207,11 +209,13 @@ func (s Parameters) Validate(vars map[string]string, raw map[string]Value) (para
 	if len(errs) > 0 {
 		return nil, errs, ""
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(raw)) {
 		v := raw[name]
 		if _, inPath := vars[name]; inPath {
 			continue
 		}
+
 		p, known := s.Known[name]
 		if !known && s.Also != nil {
 			p, known = s.Also(name)
@@ -227,6 +231,7 @@ func (s Parameters) Validate(vars map[string]string, raw map[string]Value) (para
 		case v.Form == "ARRAY" && p.ListToo:
 			v = Value{Text: strings.Join(v.List, ",")}
 		}
+
 		if s.Version.Since93() {
 			p.Enum = slices.Concat(p.Enum, p.Enum93)
 		}
@@ -238,6 +243,7 @@ func (s Parameters) Validate(vars map[string]string, raw map[string]Value) (para
 		}
 		params[name] = v.Text
 	}
+
 	for name, p := range s.Known {
 		if _, there := raw[name]; p.required && !there {
 			errs[name] = missingParam

@@ -72,18 +72,21 @@ func (s *Tasks) Fork(c *Call, typ, id string, stages ...Stage) {
 		c.Fail("starting worker failed: unable to create file '" + t.logPath() + "' - File name too long")
 		return
 	}
+
 	if in := c.Armed(FaultNoWorker); in != nil {
 		t.listUnstarted(in.Fault.NoLog)
 		c.Fail("got no worker upid - start worker failed")
 		return
 	}
+
 	t.Begin()
 	lock := c.Armed(FaultActiveLock)
 	if lock != nil {
 		t.listed = false
 		t.reaped = !lock.Fault.Unlisted
 	}
-	// The worker already runs if the caller doesn't get the UPID.
+
+	// The worker runs even if the caller doesn't get the UPID.
 	t.RunStages()
 	if lock != nil {
 		text := cmp.Or(lock.Fault.Text, "can't lock file '/var/log/pve/tasks/.active.lock' - got timeout")
@@ -158,6 +161,7 @@ func (t *Task) RunStages() {
 	}
 	t.inRunStages = true
 	defer func() { t.inRunStages = false }()
+
 	for t.Alive && !t.blocked {
 		if len(t.stages) == 0 {
 			t.succeed()
@@ -294,6 +298,7 @@ func (t *Task) finish(exit string) {
 	if !t.Alive {
 		return
 	}
+
 	t.Alive = false
 	t.exit = exit
 	t.end = t.Node.Now().Unix()
@@ -302,6 +307,7 @@ func (t *Task) finish(exit string) {
 		t.abandon()
 		t.abandon = nil
 	}
+
 	if !t.Node.Down {
 		t.s.clusterLog.add(t.Node, t.User, "end task "+t.UPID+" "+exit)
 	}
@@ -309,6 +315,7 @@ func (t *Task) finish(exit string) {
 	if t.s.cluster.Faults.OnTask(t.target(), "", TaskForget) != nil {
 		t.s.LogOf(t.Node).Forget(t.UPID)
 	}
+
 	held := slices.Concat(t.release, t.After)
 	t.release, t.After = nil, nil
 	for _, f := range held {
@@ -394,10 +401,12 @@ func (s *Tasks) ForkAndWait(c *Call, limit time.Duration, typ, id string, stages
 		s.Fork(c, typ, id, stages...)
 		return
 	}
+
 	c.ReportAdmission()
 	t := s.NewTask(c.Node, typ, id, c.Auth, stages)
 	t.Begin()
 	t.RunStages()
+
 	end := s.cluster.Clock.Now().Add(limit)
 	var look func()
 	look = func() {

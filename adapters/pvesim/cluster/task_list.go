@@ -192,6 +192,7 @@ func taskLogLines(c *call) {
 		c.FailParam("upid", "unable to parse worker upid")
 		return
 	}
+
 	t := c.s.LogOf(c.Node).Logs[upid]
 	lines := []string{"unable to open file - No such file or directory"}
 	if t != nil {
@@ -203,10 +204,12 @@ func taskLogLines(c *call) {
 			lines = []string{"no content"}
 		}
 	}
+
 	if c.On("download") {
 		c.Answer(Response{Status: 200, Reason: "OK", ContentType: "text/plain", Body: []byte(strings.Join(lines, "\n") + "\n")})
 		return
 	}
+
 	start, limit := c.Int("start", 0), c.Int("limit", 50)
 	limit = cmp.Or(limit, len(lines))
 	out := []map[string]any{}
@@ -238,6 +241,7 @@ func clusterTasks(c *call) {
 			if !t.listed || !visible {
 				continue
 			}
+
 			m := map[string]any{"upid": t.UPID, "node": n.Name, "starttime": t.start, "type": t.Type, "id": t.ID, "user": userid}
 			if tok != "" {
 				m["tokenid"] = tok
@@ -255,6 +259,7 @@ func clusterTasks(c *call) {
 			out = append(out, m)
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b map[string]any) int {
 		as, _ := a["starttime"].(int64)
 		bs, _ := b["starttime"].(int64)

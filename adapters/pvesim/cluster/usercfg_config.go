@@ -78,6 +78,7 @@ func (a *UserConfig) Clone() *UserConfig {
 		tokenACL: maps.Clone(a.tokenACL), lineSizes: a.lineSizes, countedSize: a.countedSize, RootComment: a.RootComment,
 	}
 	c.lineSizes.lines = maps.Clone(a.lineSizes.lines)
+
 	for id, u := range a.Users {
 		nu := *u
 		nu.Tokens = map[string]*Token{}
@@ -87,6 +88,7 @@ func (a *UserConfig) Clone() *UserConfig {
 		}
 		c.Users[id] = &nu
 	}
+
 	for g, m := range a.Groups {
 		c.Groups[g] = maps.Clone(m)
 	}

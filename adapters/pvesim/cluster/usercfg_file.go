@@ -69,6 +69,7 @@ func (a *UserConfig) Text() string {
 	}
 	b.WriteString("\n")
 	a.otherLines(func(line string) { b.WriteString(line) })
+
 	type of struct {
 		line aclLine
 		who  []string
@@ -80,6 +81,7 @@ func (a *UserConfig) Text() string {
 				found[l] = append(found[l], who)
 			}
 		})
+
 		var lines []of
 		for l, who := range found {
 			slices.Sort(who)
@@ -88,6 +90,7 @@ func (a *UserConfig) Text() string {
 		slices.SortFunc(lines, func(x, y of) int {
 			return strings.Compare(strconv.Itoa(Flag(x.line.propagate))+x.line.roles, strconv.Itoa(Flag(y.line.propagate))+y.line.roles)
 		})
+
 		for _, l := range lines {
 			propagate := strconv.Itoa(Flag(l.line.propagate))
 			b.WriteString("acl:" + propagate + ":" + path + ":" + strings.Join(l.who, ",") + ":" + l.line.roles + ":\n")
@@ -216,16 +219,19 @@ func (a *UserConfig) ChangeRoles(path, who string, change func(roles map[string]
 			a.tokenACL[id] = append(a.tokenACL[id], path)
 		}
 	}
+
 	before := g[id]
 	after := map[string]bool{}
 	maps.Copy(after, before)
 	change(after)
+
 	a.lineSizes.count(path, who, before, -1)
 	a.lineSizes.count(path, who, after, 1)
 	g[id] = after
 	if len(after) == 0 {
 		delete(g, id)
 	}
+
 	a.lineSizes.onUndo(func() {
 		a.ChangeRoles(path, who, func(roles map[string]bool) {
 			clear(roles)

@@ -40,12 +40,14 @@ func drivesIn(kind cluster.GuestKind, config map[string]string) []drive {
 			} else if strings.HasPrefix(volid, "/") {
 				d.kind = "bind"
 			}
+
 			if d.kind != "volume" {
 				d.excluded = "not a volume"
 			} else if saved != "1" {
 				d.excluded = "disabled"
 			}
 		}
+
 		all = append(all, d)
 	}
 	return all

@@ -37,6 +37,7 @@ func (b *backup) begin(t *cluster.Task) string {
 		return "could not get storage information for '" + b.store + "': " +
 			"can't use storage '" + b.store + "' for backups - wrong content type"
 	}
+
 	t.Print("INFO: starting new backup job: " + b.commandLine(t.Node.Name))
 	if len(b.elsewhere) > 0 {
 		var ids []string
@@ -45,6 +46,7 @@ func (b *backup) begin(t *cluster.Task) string {
 		}
 		t.Print("INFO: skip external VMs: " + strings.Join(ids, ", "))
 	}
+
 	rights := &cluster.Rights{Config: t.Node.Users(), ID: b.auth}
 	var plan []cluster.Stage
 	for _, vmid := range b.vmids {
@@ -58,6 +60,7 @@ func (b *backup) begin(t *cluster.Task) string {
 		d := &dump{b: b, vmid: vmid}
 		plan = append(plan, d.stages()...)
 	}
+
 	t.Prepend(append(plan, cluster.Instant(cluster.StageEnd, 0, func(t *cluster.Task) string {
 		if b.errors > 0 {
 			t.Print("INFO: Backup job finished with errors")
@@ -227,11 +230,13 @@ func (d *dump) stop(t *cluster.Task) string {
 		ionice = v
 	}
 	t.Print("INFO: ionice priority: " + ionice)
+
 	name := "VM"
 	if d.g.Kind == cluster.LXC {
 		name = "CT"
 	}
 	t.Print("INFO: " + name + " Name: " + d.g.Title())
+
 	for _, x := range drivesIn(d.g.Kind, d.archive.Config) {
 		switch {
 		case d.g.Kind == cluster.LXC && x.excluded != "":
@@ -243,6 +248,7 @@ func (d *dump) stop(t *cluster.Task) string {
 		default:
 			t.Print("INFO: include disk '" + x.key + "' '" + x.volid + "' " + cluster.Option(d.archive.Config[x.key], "size"))
 		}
+
 		if x.excluded != "" {
 			continue
 		}
@@ -252,6 +258,7 @@ func (d *dump) stop(t *cluster.Task) string {
 		}
 		d.size += v.Size
 	}
+
 	if mode != "stop" || !d.g.Running {
 		return ""
 	}
@@ -286,11 +293,13 @@ func (d *dump) storeArchive(t *cluster.Task) string {
 	if text := s.storages.Usable(d.b.store, t.Node); text != "" {
 		return text
 	}
+
 	st := s.storages.Stores[d.b.store]
 	volid := d.volid(st)
 	if st.Type != "pbs" {
 		t.Print(fmt.Sprintf("INFO: archive file size: %dMB", d.size>>20))
 	}
+
 	v := storage.VolumeInfo{
 		VolID: volid, VMID: d.vmid, Size: max(d.size, 2), Content: "backup",
 		Format: d.format(st), CTime: d.begun.Unix(), Archive: &d.archive,
@@ -299,6 +308,7 @@ func (d *dump) storeArchive(t *cluster.Task) string {
 	if v.Protected {
 		t.Print("INFO: marking backup as protected")
 	}
+
 	d.unfinished = nil
 	s.storages.PutVolume(st, t.Node, v)
 	_, d.v = s.storages.Volume(t.Node, volid)
@@ -372,6 +382,7 @@ func (d *dump) end(t *cluster.Task) {
 	if d.unfinished != nil {
 		d.unfinished.Drop()
 	}
+
 	there := d.g != nil && s.guests.Guests[d.vmid] == d.g
 	holdsLock := d.locked && there && d.g.Conf.Values["lock"] == "backup"
 	if holdsLock && t.Node.Quorate {
@@ -383,12 +394,14 @@ func (d *dump) end(t *cluster.Task) {
 		s.guests.StartGuest(t, d.g)
 		t.Print("INFO: guest is online again after " + seconds(t.Node.Now().Sub(d.stopped)) + " seconds")
 	}
+
 	if d.failed != "" {
 		d.b.errors++
 		t.Print("ERROR: Backup of VM " + strconv.Itoa(d.vmid) + " failed - " + d.failed)
 		t.Print("INFO: Failed at " + stamp(t.Node.Now()))
 		return
 	}
+
 	took := int(t.Node.Now().Sub(d.begun).Seconds())
 	t.Print(fmt.Sprintf("INFO: Finished Backup of VM %d (%02d:%02d:%02d)", d.vmid, took/3600, took/60%60, took%60))
 	t.Print("INFO: Backup finished at " + stamp(t.Node.Now()))

@@ -21,6 +21,7 @@ func restoreCT(c *backupCall) {
 		c.Fail("cluster not ready - no quorum?")
 		return
 	}
+
 	over := r.overwrites && c.On("force")
 	ref, taken := c.Node.Exists(r.vmid)
 	switch g := r.guest(c.Node); {
@@ -34,6 +35,7 @@ func restoreCT(c *backupCall) {
 		c.Fail("unable to restore CT " + strconv.Itoa(r.vmid) + " - protection mode enabled")
 		return
 	}
+
 	for _, check := range []func() string{
 		func() string { return c.s.guests.MayCreate(c.Call, over) },
 		r.refuseOverrides,
@@ -47,6 +49,7 @@ func restoreCT(c *backupCall) {
 	if !r.checkStores(c) {
 		return
 	}
+
 	r.lockGuest(c.On("force"), func() {
 		c.s.tasks.Fork(c.Call, "vzrestore", strconv.Itoa(r.vmid), r.begin(r.unwindCT), lockStage(cluster.LXC, r.vmid),
 			cluster.Instant(cluster.StageCheck, 0, r.checkCT), cluster.Instant(cluster.StageHeader, 0, r.readCT))
@@ -69,6 +72,7 @@ func (r *restore) checkStores(c *backupCall) bool {
 		}
 		stores = append(stores, store)
 	}
+
 	if r.given["rootfs"] == "" {
 		if len(stores) > 0 {
 			c.Fail("mount points configured, but 'rootfs' not set - aborting")
@@ -76,6 +80,7 @@ func (r *restore) checkStores(c *backupCall) bool {
 		}
 		stores = append(stores, r.store)
 	}
+
 	for _, id := range stores {
 		if text := r.s.storages.Usable(id, c.Node); text != "" {
 			c.Fail(text)
@@ -121,10 +126,12 @@ func (r *restore) readCT(t *cluster.Task) string {
 		}
 		return "ERROR: archive contains no configuration file"
 	}
+
 	r.header = *a
 	if failure := r.checkIdentity(t); failure != "" {
 		return failure
 	}
+
 	g := r.guest(t.Node)
 	rights := &cluster.Rights{Config: t.Node.Users(), ID: t.User}
 	privileged := r.header.Config["unprivileged"] != "1"
@@ -136,6 +143,7 @@ func (r *restore) readCT(t *cluster.Task) string {
 			return text
 		}
 	}
+
 	if failure := cmp.Or(r.refuseSettings(t), r.planDisksOfCT()); failure != "" {
 		return failure
 	}
@@ -148,11 +156,13 @@ func (r *restore) planDisksOfCT() string {
 	if named {
 		from = r.given
 	}
+
 	for _, k := range slices.SortedFunc(maps.Keys(from), cluster.ByDriveOrder) {
 		drive := from[k]
 		if !cluster.DriveKey.MatchString(k) || strings.HasPrefix(drive, "/") {
 			continue
 		}
+
 		sl := targetDisk{key: k, store: r.store, drive: drive, size: cluster.ParseSize(cluster.Option(drive, "size"))}
 		if named {
 			store, size, ok := storage.ParseAllocation(cluster.LXC, drive)
@@ -166,6 +176,7 @@ func (r *restore) planDisksOfCT() string {
 		}
 		r.disks = append(r.disks, sl)
 	}
+
 	if len(r.disks) == 0 || r.disks[0].key != "rootfs" {
 		return "rootfs configuration could not be recovered, please check and specify manually!"
 	}
@@ -189,6 +200,7 @@ func (r *restore) plan(t *cluster.Task, g *Guest) {
 			return ""
 		}))
 	}
+
 	if r.overwrites {
 		for i, volid := range g.Disks() {
 			plan = append(plan, cluster.Instant(cluster.StageFree+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *cluster.Task) string {
@@ -202,6 +214,7 @@ func (r *restore) plan(t *cluster.Task, g *Guest) {
 		}
 		plan = append(plan, cluster.Instant(cluster.StageStub, 0, r.stubCT))
 	}
+
 	t.Prepend(append(plan, cluster.Instant(cluster.StageExtract, r.s.cluster.Pace.Volume*4, r.extractCT),
 		cluster.Instant(cluster.StageConfig, 0, r.configCT), cluster.EndStage())...)
 }

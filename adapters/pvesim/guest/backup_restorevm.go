@@ -19,6 +19,7 @@ func restoreVM(c *backupCall) {
 		c.Fail("cluster not ready - no quorum?")
 		return
 	}
+
 	for _, check := range []func() string{
 		func() string {
 			if r.store == "" {
@@ -41,12 +42,14 @@ func restoreVM(c *backupCall) {
 			return
 		}
 	}
+
 	for _, k := range slices.Sorted(maps.Keys(r.given)) {
 		if cluster.DriveKey.MatchString(k) {
 			c.FailParam(k, "option conflicts with option 'archive'")
 			return
 		}
 	}
+
 	if text := r.refuseArchive(); text != "" {
 		c.FailTyped(text)
 		return
@@ -55,6 +58,7 @@ func restoreVM(c *backupCall) {
 		c.Fail(failure)
 		return
 	}
+
 	r.lockGuest(c.On("force"), func() {
 		c.s.tasks.Fork(c.Call, "qmrestore", strconv.Itoa(r.vmid), r.begin(r.unwindVM), cluster.Instant(cluster.StageCheck, 0, r.checkVM),
 			cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
@@ -102,6 +106,7 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		resume("live-restore is only compatible with backup images from a Proxmox Backup Server")
 		return
 	}
+
 	tmp := "/var/tmp/vzdumptmp" + strconv.Itoa(t.PID)
 	command := "vma extract -v -r " + tmp + ".fifo " + st.FilePath(r.archive) + " " + tmp
 	t.Print("restore vma archive: " + command)
@@ -111,6 +116,7 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		})
 		return
 	}
+
 	r.header = *a
 	if failure := r.checkIdentity(t); failure != "" {
 		resume(failure)
@@ -120,6 +126,7 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		resume(failure)
 		return
 	}
+
 	plan := []cluster.Stage{cluster.Instant(cluster.StageStub, 0, func(t *cluster.Task) string { return r.stubVM(t, st.Type == "pbs") })}
 	t.Prepend(append(plan, cluster.Instant(cluster.StageExtract, r.s.cluster.Pace.Volume*4, r.extractVM),
 		cluster.Instant(cluster.StageConfig, 0, r.configVM), cluster.EndStage())...)
@@ -137,6 +144,7 @@ func (r *restore) planDisksOfVM(t *cluster.Task) string {
 		if !isDisk || !inArchive {
 			continue
 		}
+
 		sl := targetDisk{key: k, store: storage.StorageOf(volid), drive: drive, size: cluster.ParseSize(cluster.Option(drive, "size"))}
 		if _, ext, ok := strings.Cut(volid[strings.LastIndex(volid, "/")+1:], "."); ok {
 			sl.format = ext
@@ -144,6 +152,7 @@ func (r *restore) planDisksOfVM(t *cluster.Task) string {
 		if r.store != "" {
 			sl.store = r.store
 		}
+
 		st := r.s.storages.Stores[sl.store]
 		switch {
 		case st == nil:
@@ -171,6 +180,7 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 	case !t.Node.Quorate:
 		return unwritable(t.Node, cluster.QEMU, r.vmid, t.PID)
 	}
+
 	before := g.Conf
 	var doomed []string
 	for _, k := range slices.SortedFunc(maps.Keys(before.Values), cluster.ByDriveOrder) {
@@ -185,6 +195,7 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 			doomed = append(doomed, v)
 		}
 	}
+
 	if r.overwrites {
 		r.overwritten(t, g)
 	}
@@ -192,6 +203,7 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 	if locked {
 		g.Conf.Values["lock"] = "create"
 	}
+
 	var plan []cluster.Stage
 	for i, volid := range doomed {
 		plan = append(plan, cluster.Instant(cluster.StageFree+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *cluster.Task) string {
@@ -202,6 +214,7 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 			return ""
 		}))
 	}
+
 	for i := range r.disks {
 		sl := &r.disks[i]
 		plan = append(plan, cluster.Instant(cluster.StageAllocate+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *cluster.Task) string {
@@ -212,6 +225,7 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 			return ""
 		}))
 	}
+
 	t.Prepend(plan...)
 	return ""
 }

@@ -105,6 +105,7 @@ func updateBackupJob(c *call) {
 		c.Fail("no such vzdump job")
 		return
 	}
+
 	j := maps.Clone(stored)
 	drop := func(names ...string) {
 		maps.DeleteFunc(j, func(name, _ string) bool { return slices.Contains(names, name) })
@@ -112,6 +113,7 @@ func updateBackupJob(c *call) {
 	drop(cluster.SplitList(c.Params["delete"])...)
 	maps.Copy(j, c.Params)
 	drop("delete")
+
 	if _, excludes := j["exclude"]; excludes && j["pool"] == "" {
 		j["all"] = "1"
 	}
@@ -124,10 +126,12 @@ func updateBackupJob(c *call) {
 	case j["pool"] != "":
 		drop("vmid", "all", "exclude")
 	}
+
 	if j.selectsNothing() {
 		c.FailParam("vmid", "property is missing")
 		return
 	}
+
 	clear(stored)
 	maps.Copy(stored, j)
 	c.OK(nil)

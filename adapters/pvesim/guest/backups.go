@@ -187,6 +187,7 @@ func (c *backupCall) included() (here, elsewhere []int) {
 			}
 		}
 	}
+
 	slices.Sort(all)
 	for _, vmid := range slices.Compact(all) {
 		if ref, known := c.Node.Exists(vmid); known && ref.Node != c.Node.Name {
@@ -222,6 +223,7 @@ func extractConfig(c *backupCall) {
 		c.Fail("unable to use volume " + volid + " - content type needs to be 'backup'")
 		return
 	}
+
 	if text := c.s.storages.RefuseVolume(c.Call, volid, name, 0); text != "" {
 		c.FailTyped(text)
 		return
@@ -231,6 +233,7 @@ func extractConfig(c *backupCall) {
 		c.FailTyped(text)
 		return
 	}
+
 	_, v := c.s.storages.Volume(c.Node, volid)
 	switch {
 	case v == nil:
@@ -271,10 +274,12 @@ func (s *Backups) AddBackup(vmid int, store string) (storage.VolumeInfo, error) 
 	if g == nil || st == nil || !slices.Contains(st.Content, "backup") {
 		return storage.VolumeInfo{}, fmt.Errorf("add backup of guest %d on %s: no such guest, or no storage for backups", vmid, store)
 	}
+
 	d := &dump{b: &backup{s: s, store: store, params: map[string]string{"compress": "zstd"}}, vmid: vmid, begun: g.Node.Now()}
 	s.guests.keepRegistered(g) // a backup writes its lock
 	d.archive = storage.Archive{Kind: g.Kind, Config: maps.Clone(g.Conf.Values)}
 	delete(d.archive.Config, "lock")
+
 	for _, x := range drivesIn(g.Kind, d.archive.Config) {
 		if _, v := s.storages.Volume(g.Node, x.volid); v != nil && x.excluded == "" {
 			d.size += v.Size
@@ -283,6 +288,7 @@ func (s *Backups) AddBackup(vmid int, store string) (storage.VolumeInfo, error) 
 	if st.Type == "pbs" {
 		d.size = max(d.size, 2) // 1 would mean unfinished
 	}
+
 	out := storage.VolumeInfo{
 		VolID: d.volid(st), Node: g.Node.Name, VMID: vmid, Size: max(d.size, 1), Content: "backup", Format: d.format(st),
 		CTime: d.begun.Unix(), Archive: &d.archive,

@@ -64,6 +64,7 @@ func cloneGuest(c *call) {
 	if c.Has("description") {
 		j.description = new(c.Params["description"])
 	}
+
 	if c.s.GuestOn(c.Node, cluster.QEMU, j.from) == nil {
 		c.Fail(noVM(c.Node, j.from))
 		return
@@ -72,6 +73,7 @@ func cloneGuest(c *call) {
 		c.Fail(text)
 		return
 	}
+
 	c.s.tasks.Fork(c.Call, "qmclone", strconv.Itoa(j.from), c.s.tasks.StartStage(), lockStage(cluster.QEMU, j.to),
 		cluster.Instant(cluster.StagePrepare, 0, j.prepare))
 }
@@ -93,6 +95,7 @@ func (j *cloneJob) refusal(n *cluster.Node) string {
 	case j.storage != "" && !j.isFull(g):
 		return "parameter 'storage' not allowed for linked clones"
 	}
+
 	for _, d := range cluster.Drives(j.source(g)) {
 		on := storage.StorageOf(d.VolID)
 		if j.storage != "" {
@@ -105,6 +108,7 @@ func (j *cloneJob) refusal(n *cluster.Node) string {
 			return "Linked clone feature is not supported for '" + d.VolID + "' (" + d.Key + ")"
 		}
 	}
+
 	if _, taken := n.Exists(j.to); taken {
 		return "unable to create VM " + strconv.Itoa(j.to) + ": config file already exists"
 	}
@@ -130,10 +134,12 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 	if text := j.refusal(t.Node); text != "" {
 		return text
 	}
+
 	from := j.s.GuestOn(t.Node, cluster.QEMU, j.from)
 	t.Print(fmt.Sprintf("creating a clone of VM %d with ID %d", j.from, j.to))
 	old := j.source(from)
 	j.g = j.s.Insert(t.Node, cluster.QEMU, j.to, map[string]string{"lock": "clone"})
+
 	values := map[string]string{}
 	for _, k := range slices.Sorted(maps.Keys(old)) { // in order, as MACs are random
 		v := old[k]
@@ -145,6 +151,7 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 			values[k] = v
 		}
 	}
+
 	values["smbios1"] = strings.Replace(old["smbios1"], from.UUID(), j.s.cluster.Random.UUID(), 1)
 	if id := values["vmgenid"]; id != "" && id != "0" {
 		values["vmgenid"] = j.s.cluster.Random.UUID()
@@ -156,6 +163,7 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 	if j.description != nil {
 		values["description"] = *j.description
 	}
+
 	var plan []cluster.Stage
 	for i, d := range cluster.Drives(old) {
 		plan = append(plan, cluster.Stage{
@@ -165,6 +173,7 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 			},
 		})
 	}
+
 	t.Prepend(append(plan, cluster.Stage{Name: cluster.StageFinish, Cleanup: j.undo, Do: func(*cluster.Task) string {
 		j.s.ReplaceConfig(j.g, cluster.GuestConfig{Values: maps.Clone(values)})
 		if j.target != nil {
@@ -210,6 +219,7 @@ func (j *cloneJob) linked(t *cluster.Task, st *storage.Storage, base *storage.Vo
 	case st.FileBased():
 		on, v.Format = strings.Join(parts[len(parts)-2:], "/")+"/", "qcow2"
 	}
+
 	file := ""
 	for i := 0; file == "" || j.taken(st, t.Node, file); i++ {
 		file = fmt.Sprintf("vm-%d-disk-%d", j.to, i)
@@ -221,6 +231,7 @@ func (j *cloneJob) linked(t *cluster.Task, st *storage.Storage, base *storage.Vo
 	if st.FileBased() {
 		v.VolID = fmt.Sprintf("%s:%s%d/%s", st.ID, on, j.to, file)
 	}
+
 	if st.FileBased() && v.Parent != "" {
 		on = strings.TrimSuffix(on, "/")
 		t.Print(fmt.Sprintf("clone %s: images, %s, %d to %s (base=../%s)", storage.NameOf(base.VolID), file, j.to, file, on))
@@ -228,6 +239,7 @@ func (j *cloneJob) linked(t *cluster.Task, st *storage.Storage, base *storage.Vo
 			"compression_type=zlib size=%d backing_file=../%s backing_fmt=%s lazy_refcounts=off refcount_bits=16",
 			st.Path, j.to, file, base.Size, on, base.Format))
 	}
+
 	j.s.storages.PutVolume(st, t.Node, v)
 	return v.VolID
 }

@@ -16,6 +16,7 @@ func guestConfig(kind cluster.GuestKind) func(*call) {
 		if g == nil {
 			return
 		}
+
 		if name := c.Params["snapshot"]; name != "" {
 			if sn := c.theSnapshot(kind, name); sn != nil && c.mayRead(kind, sn.Values) {
 				m := cluster.JSONValues(kind, sn.Keys())
@@ -24,12 +25,14 @@ func guestConfig(kind cluster.GuestKind) func(*call) {
 			}
 			return
 		}
+
 		if c.On("current") || len(g.Conf.Pending) == 0 {
 			if c.mayRead(kind, g.Conf.Values) {
 				c.OK(g.show())
 			}
 			return
 		}
+
 		if c.mayRead(kind, g.Conf.Next()) {
 			next := cluster.JSONValues(kind, g.Conf.Next())
 			next["digest"] = g.Conf.Digest()
@@ -148,6 +151,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 		// The guest was destroyed while this call waited for the lock.
 		return noConfig(kind, c.Node.Name, c.VMID())
 	}
+
 	set, del := c.changes()
 	if d := c.Params["digest"]; d != "" && d != g.Conf.Digest() {
 		return digestMismatch(kind)
@@ -162,6 +166,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 	if len(set)+len(del)+len(reverted) == 0 {
 		return "no options specified"
 	}
+
 	wasInBin := g.inBin()
 	for _, k := range slices.Concat(reverted, del, slices.Collect(maps.Keys(set))) {
 		delete(g.Conf.Pending, k)
@@ -171,6 +176,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 			return text
 		}
 	}
+
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		v := set[k]
 		if kind == cluster.LXC && cluster.DriveKey.MatchString(k) && g.Conf.Values["protection"] == "1" {
@@ -197,10 +203,12 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 			delete(g.Conf.Values, k)
 		}
 	}
+
 	if !g.Running {
 		lacks := func(path, privilege string) string { return c.Rights().All(path, privilege) }
 		c.unapplied = g.applyPending(lacks, func(volid string) { c.s.recordEffectOfCall(c.Auth, cluster.VolumeFreed, g, volid) })
 	}
+
 	c.s.NoteWrite(g)
 	switch {
 	case g.inBin() && !wasInBin:
@@ -208,6 +216,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 	case wasInBin && !g.inBin():
 		c.s.recordEffectOfCall(c.Auth, cluster.GuestKept, g, "")
 	}
+
 	// The host reports these after it has written.
 	if len(c.unapplied) > 0 {
 		return "Parameter verification failed."
@@ -249,6 +258,7 @@ func (c *call) deleteKey(g *Guest, key string) string {
 	if g.Kind == cluster.LXC && requiredInLXC {
 		return "unable to delete required option '" + key + "'"
 	}
+
 	if isDrive := v != "" && cluster.DriveKey.MatchString(key); (disk || isDrive) && g.Conf.Values["protection"] == "1" {
 		if g.Kind == cluster.QEMU && cluster.UnusedKey.MatchString(key) {
 			return "can't remove unused disk '" + volid + "' - protection mode enabled"
@@ -259,10 +269,12 @@ func (c *call) deleteKey(g *Guest, key string) string {
 		}
 		return "can't remove " + whose + " '" + key + "' - protection mode enabled"
 	}
+
 	if g.waits(key, "") {
 		g.Conf.Defer(key, cluster.PendingChange{Force: c.On("force")})
 		return ""
 	}
+
 	delete(g.Conf.Values, key)
 	g.dropFromBootOrder(key)
 	forced := g.Kind == cluster.QEMU && c.On("force")

@@ -115,6 +115,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 	if s.Guests[g.VMID] != g {
 		return noConfig(g.Kind, t.Node.Name, g.VMID)
 	}
+
 	values := map[string]string{}
 	d := Description{Kind: g.Kind, VMID: g.VMID}
 	if g.Kind == cluster.QEMU {
@@ -122,6 +123,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 	} else {
 		s.lxcDefaults(t.Node, &d, values)
 	}
+
 	boot := ""
 	for _, k := range slices.SortedFunc(maps.Keys(set), cluster.ByDriveOrder) {
 		v := set[k]
@@ -151,6 +153,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 		}
 		values[k] = v
 	}
+
 	if g.Kind == cluster.QEMU {
 		if values["boot"] == "" {
 			values["boot"] = boot
@@ -159,6 +162,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 			values["boot"] = " "
 		}
 	}
+
 	s.ReplaceConfig(g, cluster.GuestConfig{Values: values})
 	if startIt {
 		g.Start()

@@ -102,6 +102,7 @@ func (d *destroy) check(t *cluster.Task) string {
 	if text := g.Locked(); text != "" && g.Conf.Values["lock"] != "suspended" && !d.skipLock {
 		return text
 	}
+
 	d.g = g
 	if d.kind == cluster.QEMU && g.Conf.Values["template"] == "1" {
 		for _, volid := range g.Disks() {
@@ -110,9 +111,10 @@ func (d *destroy) check(t *cluster.Task) string {
 			}
 		}
 	}
+
 	var plan []cluster.Stage
 	if g.Running {
-		// After all checks (pve-container API2/LXC.pm#destroy_vm), so that a container that was
+		// The stop comes after all checks (pve-container API2/LXC.pm#destroy_vm), so that a container that was
 		// protected meanwhile keeps running.
 		plan = append(plan, cluster.Instant("stop", d.s.cluster.Pace.Power, d.forceStop))
 	}
@@ -125,6 +127,7 @@ func (d *destroy) check(t *cluster.Task) string {
 	if d.unreferenced {
 		plan = append(plan, cluster.Instant(cluster.StageStray, 0, d.findStray))
 	}
+
 	pause := d.s.cluster.Pace.Cleanup
 	plan = append(plan, cluster.Instant(cluster.StageZombie, pause, d.empty))
 	plan = append(plan, cluster.Stage{Name: cluster.StageAccess, Takes: pause, Wait: d.dropAccess})
@@ -148,6 +151,7 @@ func (d *destroy) findStray(t *cluster.Task) string {
 		if text := st.Unreachable(t.Node); text != "" {
 			return text
 		}
+
 		var found []string
 		for _, v := range st.BackendOn(t.Node).Owned[d.vmid] {
 			if v.Content == "images" || v.Content == "rootdir" {
@@ -155,6 +159,7 @@ func (d *destroy) findStray(t *cluster.Task) string {
 			}
 		}
 		slices.Sort(found)
+
 		for _, volid := range found {
 			stage := cluster.StageStray + strconv.Itoa(len(plan))
 			plan = append(plan, cluster.Instant(stage, d.s.cluster.Pace.Volume, func(t *cluster.Task) string {
@@ -170,6 +175,7 @@ func (d *destroy) findStray(t *cluster.Task) string {
 			}))
 		}
 	}
+
 	t.Prepend(plan...)
 	return ""
 }

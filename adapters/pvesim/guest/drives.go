@@ -134,6 +134,7 @@ func (c *call) resize(t *cluster.Task, kind cluster.GuestKind) string {
 	if text := g.Locked(); text != "" && !c.On("skiplock") {
 		return text
 	}
+
 	disk := c.Params["disk"]
 	drive := g.Conf.Values[disk]
 	if drive == "" {
@@ -147,6 +148,7 @@ func (c *call) resize(t *cluster.Task, kind cluster.GuestKind) string {
 	if v == nil {
 		return c.s.storages.MissingVolume(t.Node, volid)
 	}
+
 	size := resized(c.Params["size"], v.Size)
 	switch {
 	case size < v.Size && kind == cluster.LXC:
@@ -156,6 +158,7 @@ func (c *call) resize(t *cluster.Task, kind cluster.GuestKind) string {
 	case size == v.Size:
 		return ""
 	}
+
 	if st.FileBased() {
 		t.Print("Image resized.")
 	}
@@ -193,6 +196,7 @@ func (s *Guests) moveDiskMethod(kind cluster.GuestKind) cluster.Method {
 		path, disk = "/move_volume", "volume"
 		taskType = "move_volume"
 	}
+
 	params := map[string]cluster.Param{
 		disk: cluster.Required(cluster.StringParam), "storage": cluster.StringParam, "delete": cluster.BooleanParam,
 		"digest": {Kind: "string", MaxLen: 40}, "bwlimit": cluster.NaturalParam,
@@ -201,12 +205,14 @@ func (s *Guests) moveDiskMethod(kind cluster.GuestKind) cluster.Method {
 	if kind == cluster.QEMU {
 		params["format"] = cluster.EnumParam("raw", "qcow2", "vmdk")
 	}
+
 	return cluster.Post("/nodes/{node}/"+string(kind)+"/{vmid}"+path, cluster.Method{
 		Protected: true, Perm: cluster.OnGuest("VM.Config.Disk"), Params: params, Handle: s.with(func(c *call) {
 			g := c.theGuest(kind)
 			if g == nil {
 				return
 			}
+
 			key, target := c.Params[disk], c.Params["storage"]
 			volid, _, _ := strings.Cut(g.Conf.Values[key], ",")
 			_, v := s.storages.Volume(c.Node, volid)
@@ -231,6 +237,7 @@ func (s *Guests) moveDiskMethod(kind cluster.GuestKind) cluster.Method {
 				c.Forbid(text)
 				return
 			}
+
 			s.tasks.Fork(c.Call, taskType, strconv.Itoa(g.VMID), s.tasks.StartStage(), lockStage(kind, g.VMID),
 				cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
 					return c.moveDisk(t, kind, key, target)
@@ -247,11 +254,13 @@ func (c *call) moveDisk(t *cluster.Task, kind cluster.GuestKind, key, target str
 	if text := g.Locked(); text != "" {
 		return text
 	}
+
 	volid, options, _ := strings.Cut(g.Conf.Values[key], ",")
 	_, v := s.storages.Volume(t.Node, volid)
 	if v == nil {
 		return s.storages.MissingVolume(t.Node, volid)
 	}
+
 	moved := s.storages.Allocate(s.storages.Stores[target], t.Node, kind, g.VMID, c.Params["format"], v.Size)
 	_, made := s.storages.Volume(t.Node, moved)
 	g.Conf.Values[key] = withSize(strings.TrimSuffix(moved+","+options, ","), made.Size)
@@ -264,6 +273,7 @@ func (c *call) moveDisk(t *cluster.Task, kind cluster.GuestKind, key, target str
 		v.Drop()
 		s.RecordEffect(t, cluster.VolumeFreed, g, volid)
 	}
+
 	s.NoteWrite(g)
 	return ""
 }
@@ -290,6 +300,7 @@ func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
 				if v == nil {
 					return s.storages.MissingVolume(t.Node, volid)
 				}
+
 				renamed := s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)
 				to.Conf.Values[targetKey] = strings.TrimSuffix(renamed+","+options, ",")
 				v.Drop()

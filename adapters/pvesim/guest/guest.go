@@ -83,6 +83,7 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 	if d.VMID == 0 {
 		d.VMID = s.NextID()
 	}
+
 	switch {
 	case n == nil:
 		return nil, fmt.Errorf("add guest %d: no node %q", d.VMID, d.Node)
@@ -93,6 +94,7 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 	case s.Guests[d.VMID] != nil:
 		return nil, fmt.Errorf("add guest %d: VMID is in use on node %s", d.VMID, s.Guests[d.VMID].Node.Name)
 	}
+
 	values, err := s.initialConfig(n, &d)
 	if err != nil {
 		return nil, err
@@ -105,6 +107,7 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 			}
 		}
 	}
+
 	g.deaf = d.Deaf
 	if d.Running || d.Paused {
 		g.Start()
@@ -129,6 +132,7 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 			v[key] = text
 		}
 	}
+
 	if d.Kind == cluster.QEMU {
 		s.qemuDefaults(n, d, v)
 		set("name", d.Name)
@@ -136,6 +140,7 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 		s.lxcDefaults(n, d, v)
 		set("hostname", d.Name)
 	}
+
 	for i, spec := range d.Disks {
 		key := "scsi" + strconv.Itoa(i)
 		if d.Kind == cluster.LXC {
@@ -150,12 +155,14 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 		}
 		v[key] = drive
 	}
+
 	for i, mac := range d.MACs {
 		if mac == "" {
 			mac = s.cluster.Random.MAC()
 		}
 		v["net"+strconv.Itoa(i)] = netConfig(d.Kind, i, mac)
 	}
+
 	set("description", d.Description)
 	set("tags", strings.Join(d.Tags, ";"))
 	set("lock", d.Lock)
@@ -165,6 +172,7 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 	if d.Template {
 		v["template"] = "1"
 	}
+
 	maps.Copy(v, d.Config)
 	maps.DeleteFunc(v, func(_, text string) bool { return text == "" })
 	return v, nil

@@ -100,6 +100,7 @@ func (s *Guests) applyHAState(vmid int, timeout time.Duration) {
 		if g.Node.Down || !g.Node.Quorate {
 			return
 		}
+
 		p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "start"}
 		switch wanted := s.HA[vmid]; {
 		case wanted == "started" && g.Running, wanted != "started" && !g.Running:
@@ -150,9 +151,11 @@ func (s *Guests) haMethods() []cluster.Method {
 			"max_relocate": cluster.NaturalParam, "max_restart": cluster.NaturalParam,
 		}
 	}
+
 	add, change := options(), options()
 	add["sid"], add["type"] = cluster.Required(cluster.InPath["sid"]), cluster.EnumParam("ct", "vm")
 	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
+
 	return append(s.haRuleMethods(),
 		cluster.Post("/cluster/ha/resources",
 			cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
@@ -266,6 +269,7 @@ func addHA(c *call) {
 	if !ok {
 		return
 	}
+
 	kind, _, _ := strings.Cut(id, ":")
 	word := map[string]string{"vm": "VM", "ct": "CT"}[kind]
 	ref, there := c.Node.Exists(vmid)

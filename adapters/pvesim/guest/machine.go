@@ -107,11 +107,13 @@ func suspend(c *call) {
 	if c.refusesOptions("skiplock") || !c.checkRunning() {
 		return
 	}
+
 	p, s := c.machineJob("suspend"), c.s
 	if !c.On("todisk") {
 		c.forkUnderLock("qmpause", p.pause)
 		return
 	}
+
 	if s.HAManaged(p.vmid) {
 		c.Fail("Cannot suspend HA managed VM to disk")
 		return
@@ -121,6 +123,7 @@ func suspend(c *call) {
 		c.Forbid(text)
 		return
 	}
+
 	s.tasks.Fork(c.Call, "qmsuspend", id, slices.Concat(
 		[]cluster.Stage{s.tasks.StartStage()},
 		underLock(p.kind, p.vmid, cluster.Instant(cluster.StageMark, 0, p.beginHibernation)),

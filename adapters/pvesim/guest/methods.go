@@ -17,6 +17,7 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 	all := "/nodes/{node}/" + string(kind)
 	one := all + "/{vmid}"
 	edit := func(g *cluster.Grant) string { return g.Any("/vms/"+g.Vars["vmid"], privilegesToEdit[kind]...) }
+
 	made := map[string]cluster.Param{
 		"vmid": cluster.Required(cluster.Param{Kind: "integer", Check: cluster.CheckVMID}), "pool": cluster.StringParam,
 		"start": cluster.BooleanParam, "storage": cluster.StringParam, "bwlimit": cluster.NaturalParam,
@@ -27,6 +28,7 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 	change := map[string]cluster.Param{
 		"digest": {Kind: "string", MaxLen: 40}, "delete": cluster.StringListParam, "revert": cluster.StringListParam,
 	}
+
 	if kind == cluster.QEMU {
 		list["full"] = cluster.BooleanParam
 		kill["skiplock"] = cluster.BooleanParam
@@ -47,6 +49,7 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 		made["ignore-unpack-errors"] = cluster.BooleanParam
 		made["unique"] = cluster.Param{Kind: "boolean", Requires: "restore"}
 	}
+
 	out := []cluster.Method{
 		cluster.Get(all, cluster.Method{Protected: true, Params: list, Handle: s.with(listGuests(kind))}),
 		cluster.Post(all, cluster.Method{Protected: true, Params: made, Also: configSchema(kind), Handle: s.with(createGuest(kind))}),
@@ -67,6 +70,7 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 			"cf":        cluster.EnumParam("AVERAGE", "MAX"),
 		}, Handle: s.with(guestTraffic(kind))}),
 	}
+
 	if kind == cluster.QEMU {
 		queued := maps.Clone(change)
 		queued["background_delay"] = cluster.Param{Kind: "integer", Min: new(1), Max: new(30)}
@@ -80,12 +84,14 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 			}, Handle: s.with(unlinkDisks),
 		}))
 	}
+
 	template := map[string]cluster.Param{}
 	if kind == cluster.QEMU {
 		template["disk"] = cluster.StringParam
 	}
 	out = append(out, cluster.Post(one+"/template",
 		cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Allocate"), Params: template, Handle: s.with(makeTemplate(kind))}))
+
 	out = append(out, s.resizeMethod(kind), s.moveDiskMethod(kind), s.consoleMethod(kind))
 	out = append(out, s.powerMethods(kind)...)
 	return append(out, s.snapshotMethods(kind)...)

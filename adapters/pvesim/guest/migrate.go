@@ -94,6 +94,7 @@ func migrate(c *call) {
 	vmid := c.VMID()
 	name := c.Params["target"]
 	g, target := s.GuestOn(c.Node, cluster.QEMU, vmid), s.cluster.Nodes[name]
+
 	switch {
 	case name == c.Node.Name:
 		c.FailParam("target", "target is local node.")
@@ -137,6 +138,7 @@ func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.N
 		s.moveTo(g, to, onto, true)
 		return ""
 	})
+
 	move.Cleanup = func(t *cluster.Task) {
 		if len(onto) > 0 {
 			return // only copies on the same storage are simulated
@@ -145,6 +147,7 @@ func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.N
 			s.abortMigration(t, g, to)
 		}
 	}
+
 	return []cluster.Stage{s.tasks.StartStage(), lock, move}
 }
 

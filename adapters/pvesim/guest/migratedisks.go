@@ -67,17 +67,20 @@ func (s *Guests) moveTo(g *Guest, n *cluster.Node, onto storageMap, rename bool)
 	if g.Kind == cluster.QEMU {
 		s.correctSizes(g)
 	}
+
 	for _, volid := range g.Disks() {
 		from, v := s.storages.Volume(g.Node, volid)
 		if v == nil || from.ClusterWide {
 			continue
 		}
+
 		to := s.targetStorage(from, onto)
 		made := to.Imported(from, v)
 		isReplica := replicated && isReplicable(from)
 		if !isReplica {
 			v.Drop()
 		}
+
 		if _, taken := s.storages.Volume(n, made.VolID); taken != nil && rename && !isReplica {
 			made.VolID = s.storages.Allocate(to, n, g.Kind, g.VMID, made.Format, made.Size)
 		} else {
@@ -87,6 +90,7 @@ func (s *Guests) moveTo(g *Guest, n *cluster.Node, onto storageMap, rename bool)
 		there.Snapshots = v.Snapshots
 		g.renameVolume(volid, made.VolID)
 	}
+
 	s.MoveConfig(g, n)
 	s.keepRegistered(g) // the target writes the config to unlock it
 }

@@ -82,8 +82,8 @@ func (s *Guests) containerMigration(vmid int, to *cluster.Node, onto storageMap,
 	return append(slices.Insert(s.migrationStages(cluster.LXC, vmid, to, onto), 2, stop), start)
 }
 
-// migrateMany starts a migration for each guest of a node, or with nil of the cluster. Unlike the host's, its task doesn't wait
-// for them. (pve-manager: PVE::API2::Nodes#migrateall, PVE::API2::Cluster::BulkAction::Guest#migrate)
+// migrateMany starts a migration for each guest of a node, or of the cluster if from is nil. Unlike the host's task, this one
+// doesn't wait for them. (pve-manager: PVE::API2::Nodes#migrateall, PVE::API2::Cluster::BulkAction::Guest#migrate)
 func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
 	s, listed := c.s, cluster.SplitList(c.Params["vms"])
 	refusal := ""
@@ -99,10 +99,12 @@ func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
 		c.Forbid(refusal)
 		return
 	}
+
 	target := c.migrationTarget(from)
 	if target == nil {
 		return
 	}
+
 	s.tasks.Fork(c.Call, taskType, "", s.tasks.StartStage(), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
 		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
 			g, id := s.Guests[vmid], strconv.Itoa(vmid)

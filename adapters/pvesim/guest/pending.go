@@ -57,6 +57,7 @@ func (g *Guest) applyPending(lacks func(path, privilege string) string, freed fu
 				continue
 			}
 		}
+
 		g.Conf.Set(key, change.Value)
 		delete(g.Conf.Pending, key)
 		_, v := g.s.storages.Volume(g.Node, volid)
@@ -91,10 +92,12 @@ func guestPending(kind cluster.GuestKind) func(*call) {
 		if g == nil || !c.mayRead(kind, g.Conf.Values, g.Conf.Next()) {
 			return
 		}
+
 		byKey := map[string]map[string]any{}
 		for key, value := range g.show() {
 			byKey[key] = map[string]any{"key": key, "value": value}
 		}
+
 		next := cluster.JSONValues(kind, g.Conf.Next())
 		for key, change := range g.Conf.Pending {
 			if byKey[key] == nil {
@@ -109,6 +112,7 @@ func guestPending(kind cluster.GuestKind) func(*call) {
 				byKey[key]["pending"] = next[key]
 			}
 		}
+
 		rows := []map[string]any{}
 		for _, key := range slices.Sorted(maps.Keys(byKey)) {
 			rows = append(rows, byKey[key])

@@ -26,6 +26,7 @@ func power(kind cluster.GuestKind, what string) func(*call) {
 		if c.refusesOptions(onlyRoot[what]...) {
 			return
 		}
+
 		s, vmid := c.s, c.VMID()
 		g := s.GuestOn(c.Node, kind, vmid)
 		if text := powerRefusal(kind, what, vmid, c.Node, g); text != "" {
@@ -37,6 +38,7 @@ func power(kind cluster.GuestKind, what string) func(*call) {
 			c.Fail("VM is paused - cannot shutdown")
 			return
 		}
+
 		if what != "reboot" && s.HAManaged(vmid) && !c.Has("migratedfrom") {
 			if c.On("overrule-shutdown") {
 				c.FailParam("overrule-shutdown", "Not applicable for HA resources.")
@@ -45,6 +47,7 @@ func power(kind cluster.GuestKind, what string) func(*call) {
 			c.requestHA(kind, what)
 			return
 		}
+
 		p := &powerJob{
 			s: s, kind: kind, vmid: vmid, what: what, force: c.On("forceStop"), skipLock: c.On("skiplock"),
 			overrule: c.On("overrule-shutdown"), auth: c.Auth, mayOverrule: c.Can("/nodes/"+c.Node.Name, "Sys.Modify"),
@@ -105,6 +108,7 @@ func (s *Guests) powerMethods(kind cluster.GuestKind) []cluster.Method {
 		"shutdown": {"forceStop": cluster.BooleanParam, "timeout": cluster.NaturalParam},
 		"reboot":   {"timeout": cluster.NaturalParam},
 	}
+
 	if kind == cluster.QEMU {
 		node := cluster.InPath["node"]
 		params["start"] = map[string]cluster.Param{
@@ -120,6 +124,7 @@ func (s *Guests) powerMethods(kind cluster.GuestKind) []cluster.Method {
 		}
 		params["stop"]["timeout"], params["stop"]["migratedfrom"] = cluster.NaturalParam, node
 	}
+
 	var out []cluster.Method
 	for _, what := range []string{"start", "stop", "shutdown", "reboot"} {
 		out = append(out, cluster.Post("/nodes/{node}/"+string(kind)+"/{vmid}/status/"+what, cluster.Method{

@@ -99,6 +99,7 @@ func (p *powerJob) start(t *cluster.Task, g *Guest) string {
 	if g.Running {
 		return p.kind.Word() + " " + strconv.Itoa(p.vmid) + " already running"
 	}
+
 	for _, d := range cluster.Drives(g.Conf.Values) {
 		if text := p.s.storages.Usable(storage.StorageOf(d.VolID), t.Node); text != "" {
 			return text
@@ -107,6 +108,7 @@ func (p *powerJob) start(t *cluster.Task, g *Guest) string {
 			return "volume '" + d.VolID + "' does not exist"
 		}
 	}
+
 	if p.kind == cluster.QEMU && g.Conf.Values["lock"] == "suspended" {
 		p.s.wakeUp(t, g)
 	}
@@ -146,16 +148,19 @@ func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 		resume("")
 		return
 	}
+
 	// A container's reboot ignores the lock.
 	if text := p.refusedByLock(g); text != "" && (p.kind == cluster.QEMU || p.what != "reboot") {
 		resume(text)
 		return
 	}
+
 	if !g.deaf {
 		p.processEnded(t, g)
 		resume("")
 		return
 	}
+
 	timeout := p.limit(g)
 	if p.force {
 		p.s.cluster.Clock.After(timeout, func() {
@@ -167,10 +172,12 @@ func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 		})
 		return
 	}
+
 	if p.kind == cluster.QEMU {
 		p.s.cluster.Clock.After(timeout, func() { resume("VM quit/powerdown failed - got timeout") })
 		return
 	}
+
 	// lxc-stop gives up first. Then the worker watches the monitor for as long again and five seconds.
 	p.s.cluster.Clock.After(2*timeout+5*time.Second, func() {
 		if t.Alive {

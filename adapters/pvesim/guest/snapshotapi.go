@@ -15,6 +15,7 @@ func (s *Guests) snapshotMethods(kind cluster.GuestKind) []cluster.Method {
 	anyOf := func(privs ...string) func(*cluster.Grant) string {
 		return func(g *cluster.Grant) string { return g.Any("/vms/"+g.Vars["vmid"], privs...) }
 	}
+
 	take := map[string]cluster.Param{"snapname": cluster.Required(cluster.SnapshotName), "description": cluster.StringParam}
 	if kind == cluster.QEMU {
 		take["vmstate"] = cluster.BooleanParam
@@ -22,6 +23,7 @@ func (s *Guests) snapshotMethods(kind cluster.GuestKind) []cluster.Method {
 	feature := map[string]cluster.Param{
 		"feature": cluster.Required(cluster.EnumParam("snapshot", "clone", "copy")), "snapname": cluster.SnapshotName,
 	}
+
 	return []cluster.Method{
 		cluster.Get("/nodes/{node}/"+string(kind)+"/{vmid}/feature", cluster.Method{
 			Protected: true, Perm: cluster.OnGuest("VM.Audit"), Params: feature, Handle: s.with(guestFeature(kind)),
@@ -62,6 +64,7 @@ func guestSnapshots(kind cluster.GuestKind) func(*call) {
 		if g == nil {
 			return
 		}
+
 		out := []map[string]any{}
 		for i := range g.Conf.Snapshots {
 			sn := &g.Conf.Snapshots[i]
@@ -77,6 +80,7 @@ func guestSnapshots(kind cluster.GuestKind) func(*call) {
 			}
 			out = append(out, m)
 		}
+
 		now := map[string]any{
 			"name": "current", "description": "You are here!", "digest": g.Conf.Digest(), "running": cluster.Flag(g.Running),
 		}
@@ -191,6 +195,7 @@ func guestFeature(kind cluster.GuestKind) func(*call) {
 		if g == nil {
 			return
 		}
+
 		values := g.Conf.Values
 		if name := c.Params["snapname"]; name != "" {
 			sn := g.Conf.Snapshot(name)
@@ -200,10 +205,12 @@ func guestFeature(kind cluster.GuestKind) func(*call) {
 			}
 			values = sn.Values
 		}
+
 		able := true
 		for _, d := range cluster.Drives(values) {
 			able = able && c.s.able(g.Node, d.VolID, c.Params["feature"])
 		}
+
 		m := map[string]any{"hasFeature": cluster.Flag(able)}
 		if kind == cluster.QEMU {
 			m["nodes"] = []string{c.Node.Name}

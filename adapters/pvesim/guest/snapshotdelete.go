@@ -65,12 +65,14 @@ func (j *snapshotJob) prepareDelete(t *cluster.Task) string {
 	case text != "":
 		return text
 	case g.Conf.Values["template"] == "1":
-		return "you can't delete a snapshot if vm is a template" // with the lock set
+		return "you can't delete a snapshot if vm is a template" // the guest stays locked
 	}
+
 	if text := j.write(t); text != "" {
 		return text
 	}
 	sn.State = "delete"
+
 	// Plan from the present section, which the steps shorten.
 	var plan []cluster.Stage
 	if sn.VMState != "" {
@@ -82,6 +84,7 @@ func (j *snapshotJob) prepareDelete(t *cluster.Task) string {
 			plan = append(plan, j.locked(cluster.StageRecord+"memory", removeState)...)
 		}
 	}
+
 	for i, d := range cluster.Drives(sn.Values) {
 		plan = append(plan, cluster.Stage{
 			Name: cluster.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, SurvivesInterrupt: j.force,
@@ -92,6 +95,7 @@ func (j *snapshotJob) prepareDelete(t *cluster.Task) string {
 			plan = append(plan, j.locked(cluster.StageRecord+strconv.Itoa(i), removeDrive)...)
 		}
 	}
+
 	covered := cluster.Drives(sn.Values)
 	finish := j.locked(cluster.StageFinish, func(t *cluster.Task) string { return j.finishDelete(t, covered) })
 	t.Prepend(slices.Concat(plan, finish, []cluster.Stage{cluster.EndStage()})...)

@@ -36,6 +36,7 @@ func (g *Guest) row(s *Guests) map[string]any {
 		m["pid"] = g.pid
 		m["uptime"] = s.cluster.Clock.Now().Unix() - g.since
 	}
+
 	pressure := any(nil) // cgroup v1 has none for containers
 	if g.Kind == cluster.LXC {
 		m["type"] = "lxc"
@@ -51,6 +52,7 @@ func (g *Guest) row(s *Guests) map[string]any {
 			m["pressure"+k] = pressure
 		}
 	}
+
 	for _, k := range []string{"lock", "tags"} {
 		if v := g.Conf.Values[k]; v != "" {
 			m[k] = v

@@ -22,12 +22,14 @@ func makeTemplate(kind cluster.GuestKind) func(*call) {
 			c.Fail(text)
 			return
 		}
+
 		convert := func(t *cluster.Task) string {
 			if text := check(t.Node); text != "" {
 				return text
 			}
 			return s.templatePlan(t, s.GuestOn(t.Node, kind, vmid), c.Params["disk"])
 		}
+
 		stages := []cluster.Stage{s.tasks.StartStage(), lockStage(kind, vmid), cluster.Instant(cluster.StagePrepare, 0, convert)}
 		if kind == cluster.LXC {
 			s.tasks.Spawn(c.Node, "vztemplate", strconv.Itoa(vmid), c.Auth, stages...)
@@ -90,11 +92,13 @@ func (s *Guests) rebase(n *cluster.Node, g *Guest, d cluster.Drive) string {
 		}
 		return ""
 	}
+
 	id := strconv.Itoa(g.VMID)
 	to := strings.Replace(d.VolID, "vm-"+id+"-", "base-"+id+"-", 1)
 	if st.Type == "zfspool" {
 		to = strings.Replace(to, "subvol-"+id+"-", "basevol-"+id+"-", 1)
 	}
+
 	moved := *v
 	v.Drop()
 	moved.VolID = to
@@ -102,6 +106,7 @@ func (s *Guests) rebase(n *cluster.Node, g *Guest, d cluster.Drive) string {
 	if _, now := s.storages.Volume(n, to); now != nil {
 		now.Snapshots = slices.Clone(moved.Snapshots)
 	}
+
 	g.Conf.Values[d.Key] = strings.Replace(g.Conf.Values[d.Key], d.VolID, to, 1)
 	return ""
 }

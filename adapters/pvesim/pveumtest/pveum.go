@@ -139,6 +139,7 @@ func pveumACL(a *cluster.UserConfig, path string, remove bool, opts map[string]s
 	if len(who) == 0 {
 		return errors.New("either 'users', 'groups' or 'tokens' is required")
 	}
+
 	for _, role := range cluster.SplitList(opts["roles"]) {
 		if a.Roles[role] == nil {
 			return fmt.Errorf("role '%s' does not exist", role)
@@ -149,6 +150,7 @@ func pveumACL(a *cluster.UserConfig, path string, remove bool, opts map[string]s
 			if a.Users[userid] == nil || unknownToken {
 				return fmt.Errorf("no such user or token '%s'", id)
 			}
+
 			a.ChangeRoles(path, id, func(roles map[string]bool) {
 				if remove {
 					delete(roles, role)

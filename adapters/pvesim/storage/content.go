@@ -27,11 +27,13 @@ func (c *call) volumeInPath() (st *Storage, volid string, name VolumeName, ok bo
 		}
 		volid = text
 	}
+
 	st = c.s.Stores[id]
 	if st == nil {
 		c.Fail("storage '" + id + "' does not exist")
 		return nil, "", VolumeName{}, false
 	}
+
 	_, rest, _ := strings.Cut(volid, ":")
 	name, bad := st.Parse(rest)
 	if bad != "" {
@@ -75,6 +77,7 @@ func showVolume(c *call) {
 		c.FailTyped(text)
 		return
 	}
+
 	_, v := c.s.Volume(c.Node, volid)
 	switch {
 	case v == nil && st.FileBased(), v != nil && !c.s.isActive(st, v):
@@ -92,6 +95,7 @@ func showVolume(c *call) {
 		c.Fail("can't get size of '" + st.FilePath(volid) + "'")
 		return
 	}
+
 	m := map[string]any{"path": st.FilePath(volid), "size": v.Size, "used": allocated(v), "format": name.format}
 	if v.Content == "backup" {
 		m["notes"], m["protected"] = v.Notes, cluster.Flag(v.Protected)
@@ -117,6 +121,7 @@ func editVolume(c *call) {
 		c.FailTyped(text)
 		return
 	}
+
 	_, v := c.s.Volume(c.Node, volid)
 	for _, attr := range []string{"notes", "protected"} {
 		switch {
@@ -239,6 +244,7 @@ func (s *Storages) deletionStages(store, volid string) []cluster.Stage {
 				}
 				s.tasks.Record(t, cluster.Effect{Kind: kind, VMID: v.VMID, Volume: volid})
 			})
+
 			t.Unlock()
 			if failure == "" {
 				t.Print("Removed volume '" + volid + "'")
@@ -257,6 +263,7 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	if text := s.Usable(store, t.Node); text != "" {
 		return text
 	}
+
 	st, v := s.Volume(t.Node, volid)
 	lv := st.group() + "/" + name
 	switch {
@@ -283,11 +290,13 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	case v.Protected:
 		return "proxmox-backup-client failed: Error: cannot remove protected snapshot"
 	}
+
 	v.activated = true
 	if text := st.Remove(t, v); text != "" {
 		return text
 	}
 	gone(v)
+
 	if st.Type == "lvm" && st.SafeRemove {
 		// A second task overwrites the data, which have another name until then.
 		s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(),
@@ -318,6 +327,7 @@ func uploadFile(c *call) {
 		c.Fail(text)
 		return
 	}
+
 	content := c.Params["content"]
 	switch {
 	case file == nil:
@@ -330,6 +340,7 @@ func uploadFile(c *call) {
 		c.Fail("storage '" + st.ID + "' does not support '" + content + "' content")
 		return
 	}
+
 	volid := st.ID + ":" + content + "/" + c.Params["filename"]
 	c.s.tasks.Fork(c.Call, "imgcopy", "", c.s.tasks.StartStage(),
 		cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {

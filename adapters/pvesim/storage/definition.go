@@ -31,6 +31,7 @@ func (s *Storages) definition(st *Storage) map[string]any {
 		options["pool"] = st.group()
 	}
 	maps.Copy(options, st.Options)
+
 	for key, text := range options {
 		if text != "" {
 			m[key] = text
@@ -177,6 +178,7 @@ func parseFileName(name string) (VolumeName, string) {
 		owner, _ := strconv.Atoi(m[1])
 		return VolumeName{Content: "images", Owner: owner, base: file[1] != "", format: file[2], file: "images/" + m[1] + "/" + m[2]}, ""
 	}
+
 	if m := isoName.FindStringSubmatch(name); m != nil {
 		return VolumeName{Content: "iso", format: "raw", file: "template/iso/" + m[1]}, ""
 	}

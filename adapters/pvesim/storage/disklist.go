@@ -19,6 +19,7 @@ func listDisks(c *call) {
 		if !listedDisk.MatchString(d.DevPath) {
 			continue
 		}
+
 		used := h.usage(d, parts)
 		partitionable := used == "partitions" && d.GPT
 		fitsJournal := used == "" || used == "LVM" || partitionable
@@ -28,6 +29,7 @@ func listDisks(c *call) {
 		case kind == "journal_disks" && !fitsJournal:
 			continue
 		}
+
 		out = append(out, d.row(used, c.On("skipsmart")))
 		if parts {
 			for i := range d.Partitions {
@@ -78,6 +80,7 @@ func (d *Disk) row(used string, noSMART bool) map[string]any {
 		}
 		return text
 	}
+
 	kind := cmp.Or(d.Type, "ssd")
 	m := map[string]any{
 		"devpath": d.DevPath, "size": d.Size, "serial": known(d.Serial), "wwn": known(d.WWN), "model": known(d.Model),
@@ -93,6 +96,7 @@ func (d *Disk) row(used string, noSMART bool) map[string]any {
 			m["wearout"] = 99
 		}
 	}
+
 	if used != "" {
 		m["used"] = used
 	}
@@ -141,6 +145,7 @@ func showZFS(c *call) {
 		c.Fail("command '/sbin/zpool status -P " + name + "' failed: exit code 1")
 		return
 	}
+
 	vdev := func(name string) map[string]any {
 		return map[string]any{"name": name, "state": "ONLINE", "read": 0, "write": 0, "cksum": 0, "msg": "", "leaf": 1}
 	}
@@ -153,6 +158,7 @@ func showZFS(c *call) {
 		mirror["leaf"], mirror["children"] = 0, members
 		members = []map[string]any{mirror}
 	}
+
 	top := vdev(p.Name)
 	if len(members) > 0 {
 		top["leaf"], top["children"] = 0, members

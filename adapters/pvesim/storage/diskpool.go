@@ -76,6 +76,7 @@ func (r *poolRemoval) destroy(t *cluster.Task) string {
 		}
 		return r.missing(r.vg, r.name)
 	}
+
 	var members []string
 	if p != nil {
 		members = r.members(t, p)
@@ -91,6 +92,7 @@ func (r *poolRemoval) destroy(t *cluster.Task) string {
 	if r.kind == PoolLVM {
 		t.Print("  Volume group \"" + r.name + "\" successfully removed")
 	}
+
 	var plan []cluster.Stage
 	if r.config {
 		plan = append(plan, cluster.Stage{Name: cluster.StageConfig, Takes: r.s.cluster.Pace.Cleanup, Wait: r.cleanConfig})
@@ -103,6 +105,7 @@ func (r *poolRemoval) destroy(t *cluster.Task) string {
 			plan = append(plan, r.wipe(i, dev))
 		}
 	}
+
 	t.Prepend(append(plan, cluster.Instant(cluster.StageEnd, 0, func(*cluster.Task) string {
 		if r.configErr != "" {
 			return "config cleanup failed - " + r.configErr

@@ -205,6 +205,7 @@ func (s *Storages) busyDisk(n *cluster.Node, dev string) string {
 	if d == nil {
 		return "not a valid block device"
 	}
+
 	check := func(dev string, mounted, held bool) string {
 		p := h.poolOf(dev)
 		inDirectory := p != nil && p.Kind == PoolDirectory
@@ -217,6 +218,7 @@ func (s *Storages) busyDisk(n *cluster.Node, dev string) string {
 		}
 		return ""
 	}
+
 	if part != nil {
 		return check(part.DevPath, part.Mounted, part.Held)
 	}
@@ -241,6 +243,7 @@ func (s *Storages) wipeStage(name, dev string) cluster.Stage {
 		if d == nil {
 			return "Couldn't get the size of the device " + path.Base(dev)
 		}
+
 		var parts []string
 		if part == nil {
 			for i := range d.Partitions {
@@ -250,12 +253,14 @@ func (s *Storages) wipeStage(name, dev string) cluster.Stage {
 		if len(parts) > 0 {
 			t.Print("found child partitions to wipe: " + strings.Join(parts, ", "))
 		}
+
 		t.Print("wiping block device " + dev)
 		for _, at := range append(parts, dev) {
 			if p := h.poolOf(at); p != nil && p.Kind == PoolZFS {
 				return "error wiping '" + dev + "': wipefs: error: " + at + ": probing initialization failed: Device or resource busy"
 			}
 		}
+
 		signature := d.Used
 		if part != nil {
 			signature, part.Used = part.Used, ""
@@ -267,6 +272,7 @@ func (s *Storages) wipeStage(name, dev string) cluster.Stage {
 		if signature != "" {
 			t.Print(erased(dev, signature))
 		}
+
 		// Without the labels of its members, a volume group is gone.
 		h.Pools = slices.DeleteFunc(h.Pools, func(p *DiskPool) bool { return p.Kind == PoolLVM && slices.Contains(p.Members, dev) })
 		s.tasks.Record(t, cluster.Effect{Kind: cluster.DiskWiped, Device: dev, Name: d.Serial})

@@ -54,6 +54,7 @@ func (c *call) define(d Definition) {
 		values[name] = ""
 	}
 	maps.Copy(values, c.Params)
+
 	for name, value := range values {
 		switch name {
 		case "content":
@@ -73,6 +74,7 @@ func (c *call) define(d Definition) {
 			d.Options = options
 		}
 	}
+
 	c.s.AddStorage(d)
 	c.OK(map[string]any{"storage": d.ID, "type": d.Type})
 }

@@ -19,16 +19,19 @@ func (st *Storage) Remove(t *cluster.Task, v *Volume) (failure string) {
 			return text // ZFS destroys all snapshots of a dataset, or none
 		}
 	}
+
 	if st.Type == "lvmthin" {
 		for _, name := range v.Snapshots {
 			t.Print(removedLine(thinSnapshot(v.name, name)))
 		}
 	}
+
 	failure = st.busy(v)
 	if failure == "" {
 		v.Drop()
 		return ""
 	}
+
 	if slices.Contains([]string{"lvmthin", "zfspool", "rbd"}, st.Type) {
 		for _, name := range v.Snapshots {
 			st.s.tasks.Record(t, cluster.Effect{Kind: cluster.VolumeSnapshotDeleted, VMID: v.VMID, Volume: volid, Snapshot: name})

@@ -167,6 +167,7 @@ func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 	if at := st.listedCTime(v); at != nil {
 		m["ctime"] = at
 	}
+
 	if v.Content == "images" || v.Content == "rootdir" {
 		m["content"] = "images"
 		if ref, there := s.cluster.FindGuest(v.VMID); there && ref.Kind == cluster.LXC {
@@ -186,6 +187,7 @@ func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 			}
 		}
 	}
+
 	if v.Content == "backup" {
 		m["subtype"] = subtype(v.VolID)
 		if v.Notes != "" {

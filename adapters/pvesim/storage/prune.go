@@ -108,6 +108,7 @@ func previewPruning(c *call) {
 		c.Fail(text)
 		return
 	}
+
 	volumes := st.VolumesOn(c.Node, c.VMID())
 	old, rows := outdated(volumes, c.Params["prune-backups"]), []map[string]any{}
 	for _, v := range volumes {
@@ -115,6 +116,7 @@ func previewPruning(c *call) {
 		if v.Content != "backup" || otherType {
 			continue
 		}
+
 		row := map[string]any{"volid": st.VolID(v), "ctime": v.CTime, "type": subtype(v.VolID), "vmid": v.VMID, "mark": "keep"}
 		if v.VMID == 0 {
 			row["type"], row["mark"] = "unknown", "renamed"

@@ -188,6 +188,7 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind
 		content = "rootdir"
 	}
 	format = cmp.Or(format, "raw")
+
 	for i := 0; ; i++ {
 		name := fmt.Sprintf("vm-%d-disk-%d", vmid, i)
 		// A mount point of size 0 is a folder without a limit.
@@ -195,6 +196,7 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind
 		if folder && kind == cluster.LXC {
 			name, format = fmt.Sprintf("subvol-%d-disk-%d", vmid, i), "subvol"
 		}
+
 		volid := st.ID + ":" + name
 		switch {
 		case st.FileBased():
@@ -204,6 +206,7 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind
 		case st.plugin():
 			volid = fmt.Sprintf("%s:pm-%08x_%d", st.ID, s.cluster.Random.Uint32(), vmid)
 		}
+
 		if st.BackendOn(n).Volumes[NameOf(volid)] != nil {
 			continue
 		}

@@ -52,6 +52,7 @@ func (s *Storages) storageMethods() []cluster.Method {
 	audit := func(g *cluster.Grant) string { return g.All("/storage/"+g.Vars["storage"], "Datastore.Allocate") }
 	vmid := cluster.Param{Kind: "integer", Check: cluster.CheckVMID}
 	one := "/nodes/{node}/storage/{storage}"
+
 	return []cluster.Method{
 		cluster.Get("/storage",
 			cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listStorages)}),
@@ -110,6 +111,7 @@ func (s *Storages) diskMethods() []cluster.Method {
 		}
 		return "Permission check failed"
 	}
+
 	base := "/nodes/{node}/disks"
 	out := []cluster.Method{
 		cluster.Get(base+"/list",
@@ -127,6 +129,7 @@ func (s *Storages) diskMethods() []cluster.Method {
 		cluster.Get(base+"/lvmthin", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(listThinPools)}),
 		cluster.Get(base+"/directory", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(listDirectories)}),
 	}
+
 	for _, k := range poolKinds {
 		params := map[string]cluster.Param{"cleanup-config": cluster.BooleanParam, "cleanup-disks": cluster.BooleanParam}
 		if k.kind == PoolLVMThin {
