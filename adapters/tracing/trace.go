@@ -303,6 +303,7 @@ func (t *store) Append(
 	if s == nil {
 		return t.Store.Append(ctx, stream, expected, events...)
 	}
+
 	began := time.Now()
 	done, err := t.Store.Append(ctx, stream, expected, events...)
 	failed, lost := "", (*eventstore.WrongRevisionError)(nil)
@@ -315,6 +316,7 @@ func (t *store) Append(
 	default:
 		failed = "outcome unknown"
 	}
+
 	name := "append"
 	if len(events) > 0 {
 		name += " " + events[0].Type

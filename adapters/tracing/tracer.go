@@ -65,11 +65,13 @@ func New(c Config) (*Tracer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	d := newDelivery(c.Log, target.Host)
 	client, err := newClient(c, d)
 	if err != nil {
 		return nil, err
 	}
+
 	// Set every option explicitly, so that no environment variable (OTEL_EXPORTER_OTLP_...) has
 	// an effect.
 	exporter, err := otlptracehttp.New(context.Background(),
@@ -92,6 +94,7 @@ func Try(ctx context.Context, c Config) error {
 	if err != nil {
 		return err
 	}
+
 	d := newDelivery(slog.New(slog.DiscardHandler), target.Host)
 	defer d.end()
 	client, err := newClient(c, d)
@@ -99,11 +102,13 @@ func Try(ctx context.Context, c Config) error {
 		return err
 	}
 	defer client.CloseIdleConnections()
+
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), http.NoBody) // an empty message has no bytes
 	if err != nil {
 		return err
 	}
 	r.Header.Set("Content-Type", "application/x-protobuf")
+
 	res, err := client.Do(r)
 	if err != nil {
 		return err
