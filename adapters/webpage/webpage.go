@@ -67,6 +67,7 @@ func filesOf(from fs.FS) (map[string]http.Handler, error) {
 		if err != nil || entry.IsDir() {
 			return err
 		}
+
 		content, err := fs.ReadFile(from, name)
 		if err != nil {
 			return err
@@ -75,6 +76,7 @@ func filesOf(from fs.FS) (map[string]http.Handler, error) {
 		if !known {
 			return fmt.Errorf("%s: what type is a file named so? Add it to contentTypes", name)
 		}
+
 		at := "/assets/" + strings.TrimPrefix(name, "static/")
 		if name == "static/index.html" {
 			at = "/"
