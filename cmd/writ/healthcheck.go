@@ -23,6 +23,7 @@ func newHealthcheckCmd(c *console.Console) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var health struct {
 				Status string `json:"status"`
 			}
@@ -32,6 +33,7 @@ func newHealthcheckCmd(c *console.Console) *cobra.Command {
 			return c.Show(health, func(w io.Writer) { fmt.Fprintln(w, health.Status) })
 		},
 	}
+
 	f.Register(cmd)
 	return cmd
 }

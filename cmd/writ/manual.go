@@ -24,11 +24,13 @@ func newManualCmd() *cobra.Command {
 			if err := os.MkdirAll(args[0], 0o755); err != nil { //nolint:gosec // manual pages are public
 				return files.Error("make", args[0], err)
 			}
+
 			root := cmd.Root()
 			for _, c := range root.Commands() {
 				c.Hidden = c == cmd // hidden commands need a page, too
 			}
 			root.DisableAutoGenTag = true // it contains the date of the build
+
 			var at *time.Time
 			if d, err := time.Parse(time.RFC3339, readVersion().Date); err == nil {
 				at = &d

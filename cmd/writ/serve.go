@@ -61,6 +61,7 @@ with _ for each dot.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), c, f) },
 	}
+
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
 	fl.StringVar(&f.addressFile, "address-file", "", "write the URL to this file as soon as it answers, for scripts that listen on port 0")

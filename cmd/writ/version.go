@@ -75,7 +75,7 @@ func readVersion() versionInfo {
 // pseudoVersion is the version of a module without a tag: its end is the time and the beginning of the commit.
 var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})$`)
 
-// identify finds the commit. The first of these that is there counts: the linker's, the repository's, the one in a
+// identify finds the commit. It uses the first one that is available: the linker's, the repository's, the one in a
 // pseudo-version, and the one in a release's tag.
 func identify(number string, info *debug.BuildInfo) versionInfo {
 	named := append(strings.Fields(number), "", "", "")
@@ -92,6 +92,7 @@ func identify(number string, info *debug.BuildInfo) versionInfo {
 			}
 		}
 	}
+
 	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); v.Commit == "" && m != nil {
 		v.Commit = m[2]
 		if at, err := time.Parse("20060102150405", m[1]); err == nil {
@@ -101,6 +102,7 @@ func identify(number string, info *debug.BuildInfo) versionInfo {
 	if v.Commit == "" {
 		v.Commit, v.Date = named[1], named[2]
 	}
+
 	if at, err := time.Parse(time.RFC3339, v.Date); err == nil {
 		v.Date = at.UTC().Format(time.RFC3339)
 	}

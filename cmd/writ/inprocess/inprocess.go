@@ -67,11 +67,13 @@ func Open(ctx context.Context, configFile string, o Options) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// This only improves the message. The ledger's lock, or the lease on a database, keeps two processes apart.
 	if conn, err := localenv.DialSocket(ctx, "unix", conf.SocketPath()); err == nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("open %s: its service is already running: stop it, or call it with package client", configFile)
 	}
+
 	log := service.NewLogger(conf.Log.Level, conf.Log.Format, cmp.Or[io.Writer](o.Log, os.Stderr))
 	if o.Logger != nil {
 		log = service.AdaptLogger(o.Logger)
@@ -80,6 +82,7 @@ func Open(ctx context.Context, configFile string, o Options) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", configFile, err)
 	}
+
 	s := &Service{service: running, config: conf, executor: o.Executor, stopped: make(chan struct{})}
 	s.open, s.end = context.WithCancelCause(context.Background())
 	go func() {
@@ -93,6 +96,7 @@ func Open(ctx context.Context, configFile string, o Options) (*Service, error) {
 		s.stopErr = s.stop()
 		close(s.stopped)
 	}()
+
 	if err := s.awaitLeadership(ctx, conf.Store.LeaderLease()+takeoverMargin); err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", configFile, err), s.Close())
 	}

@@ -60,12 +60,14 @@ func decisionOf(a job.Answer, intent op.Intent) Decision {
 func (x *execution) result(a job.Answer, intent op.Intent, interrupted error) JobResult {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	r := JobResult{Decision: decisionOf(a, intent), Answer: a}
 	if a.Outcome == job.Succeeded || a.Outcome == job.AlreadyApplied {
 		r.Executed = a.OpID == x.opID
 		r.AlreadyApplied = !r.Executed
 		return r
 	}
+
 	text, causes := a.Outcome.String()+": "+a.Detail, []error{x.err, interrupted}
 	if a.IsUnknown() {
 		causes = append(causes, ErrUnknown)
@@ -73,6 +75,7 @@ func (x *execution) result(a job.Answer, intent op.Intent, interrupted error) Jo
 	if a.Failure != nil && a.Failure.Kind == op.KindNoExecutor {
 		causes = append(causes, ErrNoExecutor)
 	}
+
 	if x.err != nil && !strings.Contains(text, x.err.Error()) {
 		text += "; the executor: " + x.err.Error()
 	}
@@ -83,6 +86,7 @@ func (x *execution) result(a job.Answer, intent op.Intent, interrupted error) Jo
 	if interrupted != nil {
 		text += "; the wait has ended: " + interrupted.Error()
 	}
+
 	r.Err = &redactedError{text, errors.Join(causes...)}
 	return r
 }

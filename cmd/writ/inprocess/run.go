@@ -47,14 +47,17 @@ func (s *Service) RunJob(ctx context.Context, intent op.Intent, writ []byte, exe
 			sub.Intent.Target.Node = doc.Target.Node // a VMID is unique in its cluster
 		}
 	}
+
 	// The engine calls the delegate only after the gate has verified this very envelope.
 	x := new(execution)
 	sub.Delegate = x.delegateTo(s.markTarget(exec), sub.Intent.Clone(), doc)
+
 	if outer, ok := ctx.Value(heldTarget{s, intent.Target.Key()}).(context.Context); ok && outer.Err() == nil {
 		detail := fmt.Sprintf("an executor can't run a job on its own target, %s, because each would wait for the other; "+
 			"nothing was done, so run this job before the executor's job", sub.Intent.Target)
 		return x.result(job.Answer{Outcome: job.Conflict, Detail: detail}, sub.Intent, nil)
 	}
+
 	answer := notSubmitted(sub)
 	interrupted := s.whileOpen(ctx, func(ctx context.Context) error {
 		if ctx.Err() == nil {

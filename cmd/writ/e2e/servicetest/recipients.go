@@ -39,7 +39,7 @@ func (w *World) Hook(n config.Notify) (await func(text string) string) {
 }
 
 // Collect adds an http-json collector to the configuration, and returns a function that waits for
-// an event of a type and returns all up to there.
+// an event of the given type and returns all events up to that one.
 func (w *World) Collect() (upTo func(typ string) []notice.Event) {
 	w.T.Helper()
 	got := make(chan notice.Event, 1000)
@@ -49,6 +49,7 @@ func (w *World) Collect() (upTo func(typ string) []notice.Event) {
 			rw.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+
 		body, err := io.ReadAll(r.Body)
 		if err == nil {
 			err = json.Unmarshal(body, &events)
@@ -56,11 +57,14 @@ func (w *World) Collect() (upTo func(typ string) []notice.Event) {
 		if err != nil {
 			w.T.Errorf("%s: %v", body, err)
 		}
+
 		for _, e := range events {
 			got <- e
 		}
 	}))
+
 	w.Conf.Notify = append(w.Conf.Notify, config.Notify{Name: "lake", Type: "http-json", URLFile: writtest.File(w.T, "lake", server.URL)})
+
 	return func(typ string) (all []notice.Event) {
 		w.T.Helper()
 		timeout := time.After(time.Minute)

@@ -27,6 +27,7 @@ func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // the path of a socket must be short
 	sitetest.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	o.AuthDelay = cmp.Or(o.AuthDelay, -1)
 	var behind *atomic.Int64
 	if o.Now == nil {
@@ -36,13 +37,16 @@ func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 	if o.OnRequest == nil {
 		o.OnRequest = reads.note
 	}
+
 	sim, err := pvesim.New(o)
 	sitetest.NoError(t, err)
 	t.Cleanup(sim.Close)
+
 	if how.Addr == "" {
 		how.Addr = "127.0.0.1:0"
 	}
 	cluster := bubbletest.ServeCluster(t, sim, how)
+
 	w := &World{T: t, Sim: sim, Cluster: cluster, Host: cluster.URL, Behind: behind, dir: dir, reads: reads}
 	sim.SetPassword("root@pam", RootPassword)
 	sitetest.NoError(t, os.WriteFile(w.Path(RootPasswordFile), []byte(RootPassword+"\n"), 0o600))

@@ -75,10 +75,12 @@ func NewSite(t *testing.T, nodes ...string) *World {
 	calls := new(sitetest.HostCalls)
 	o := pvesim.Options{OnRequest: calls.Note, Nodes: nodes}
 	behind := addClock(&o)
-	// Lists of the host omit names of guests that are less than 10 s old.
+
+	// The host's lists omit the names of guests that are less than 10 s old.
 	behind.Store(int64(time.Minute))
 	c, bob, sim := sitetest.OneSignerSimulated(t, o)
 	c.Serve.ProxmoxListen = "127.0.0.1:0"
+
 	policy, err := os.ReadFile(c.Policy.Path)
 	if err != nil {
 		t.Fatal(err)
@@ -90,11 +92,13 @@ func NewSite(t *testing.T, nodes ...string) *World {
 	if err := os.WriteFile(c.Policy.Path, []byte(wider), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	sim.AddUser("terraform@pve", "")
 	sim.Grant("/", "terraform@pve", "Administrator", true)
 	if _, err := sim.AddToken("terraform@pve!tf", pvesim.Token{Secret: "secret"}); err != nil {
 		t.Fatal(err)
 	}
+
 	for vmid, name := range map[int]string{100: "template", 911: "target"} {
 		_, err := sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:1"}, MACs: []string{""}})
 		if err != nil {
@@ -102,6 +106,7 @@ func NewSite(t *testing.T, nodes ...string) *World {
 		}
 	}
 	behind.Store(0)
+
 	w := &World{T: t, Sim: sim, Bob: bob, Conf: c, Host: c.Host.Proxmox.URL, Behind: behind, Calls: calls, Patience: time.Minute}
 	w.dir = filepath.Dir(c.Policy.Path)
 	t.Cleanup(w.Stop)

@@ -45,16 +45,19 @@ func OneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 		t.Fatal(err)
 	}
 	t.Cleanup(sim.Close)
+
 	sim.AddUser("writ@pve", "")
 	sim.Grant("/", "writ@pve", "Administrator", true)
 	if _, err := sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"}); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := sim.AddGuest(pvesim.Guest{
 		Kind: pvesim.QEMU, VMID: 105, Name: "web-3", Disks: []string{"local-lvm:1"}, MACs: []string{""},
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	server := bubbletest.ServeCluster(t, sim, pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
 	c, err = config.Load(New(t, filepath.Join(t.TempDir(), "w")), append(environ,
 		"WRIT_HOST_PROXMOX_URL="+server.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE="+writtest.File(t, "secret", "secret\n"),
@@ -63,6 +66,7 @@ func OneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	bob, err = signedop.NewRawSigner(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
 	if err != nil {
 		t.Fatal(err)

@@ -35,6 +35,7 @@ func Orders() []signedop.Document {
 		}
 		return d
 	}
+
 	ct := func(c op.Class, p op.Params) signedop.Document {
 		d := Order()
 		d.Class, d.Params = c, p
@@ -47,6 +48,7 @@ func Orders() []signedop.Document {
 		}
 		return d
 	}
+
 	on := func(c op.Class, t op.Target, x signedop.Expect) signedop.Document {
 		d := Order()
 		d.Class = c
@@ -54,6 +56,7 @@ func Orders() []signedop.Document {
 		d.Expect = x
 		return d
 	}
+
 	snapshot := func(d signedop.Document) signedop.Document {
 		d.Params.Snapshot, d.Expect.Snapshot = "before-upgrade", &signedop.SnapshotExpect{Time: at}
 		return d
@@ -67,12 +70,14 @@ func Orders() []signedop.Document {
 		d.Params.Storage = ""
 		return d
 	}
+
 	wipe := func(p op.Pool, params op.Params) signedop.Document {
 		d := on(op.StorageWipe, op.Target{Node: "pve1", Pool: &p},
 			signedop.Expect{Pool: &signedop.PoolExpect{Size: 1 << 40, Members: []string{"/dev/sdb", "/dev/sdc"}}})
 		d.Params = params
 		return d
 	}
+
 	const backup = "backups:backup/vzdump-qemu-105-2026_11_01-02_00_00.vma.zst"
 	all := []signedop.Document{
 		vm(op.GuestDestroy, op.Params{Purge: &yes}),
@@ -97,8 +102,9 @@ func Orders() []signedop.Document {
 		on(op.StorageWipe, op.Target{Node: "pve1", Disk: "/dev/sdd"},
 			signedop.Expect{Disk: &signedop.DiskExpect{Serial: "S4EWNX0M", WWN: "0x5002538e", Size: 1 << 40}}),
 	}
+
 	told := slices.Clone(all)
-	for _, c := range op.Classes() { // those that are about a guest and nothing else
+	for _, c := range op.Classes() { // add the classes that only act on a guest
 		if c.Benign() || !c.ActsOnGuest() || slices.ContainsFunc(told, func(d signedop.Document) bool { return d.Class == c }) {
 			continue
 		}
@@ -120,11 +126,13 @@ func Orders() []signedop.Document {
 	}
 	all = append(all, vm(op.GuestStop, op.Params{OverruleShutdown: &yes}),
 		vm(op.GuestShutdown, op.Params{ForceStop: &yes, Timeout: &limit}))
+
 	byGeneration, byConfig := vm(op.GuestDestroy, op.Params{Purge: &yes}), vm(op.GuestStop, op.Params{})
 	byGeneration.Expect.SMBIOSUUID = ""
 	byConfig.Expect = ct(op.GuestStop, op.Params{}).Expect
 	byUID := ct(op.GuestDestroy, op.Params{})
 	byUID.Expect.UID, byUID.Expect.RTime = "mfrggzdfmztwq2lknnwg", at*1000+123
+
 	call := func(d signedop.Document, call, form, old string) signedop.Document {
 		d.Params = op.Params{Call: call, Form: form, Old: old, Caller: "alice@pve"}
 		return d

@@ -114,6 +114,7 @@ func (s *Site) makeCluster(secret string) {
 	s.check(err)
 	s.Sim = sim
 	s.t.Cleanup(sim.Close)
+
 	for role, privilege := range proxmox.AttemptRoles() {
 		sim.AddRole(role, privilege)
 	}
@@ -124,10 +125,12 @@ func (s *Site) makeCluster(secret string) {
 	}
 	_, err = sim.AddToken("writ@pve!writ", pvesim.Token{Secret: secret})
 	s.check(err)
+
 	for i, name := range []string{"web-1", "db-1"} {
 		_, err := sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 100 + i, Name: name, Disks: []string{"local-lvm:1"}})
 		s.check(err)
 	}
+
 	// Recovery only trusts a list of tasks that begins before the op.
 	s.check(sim.Node("pve1", pvesim.NodeControl{Skew: new(-time.Hour)}))
 	stop := httptest.NewRequest(http.MethodPost, "/api2/json/nodes/pve1/qemu/100/status/stop", nil)

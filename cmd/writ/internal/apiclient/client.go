@@ -152,6 +152,7 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 			return Reply{}, fmt.Errorf("ask %s: %w (%s)", c.Base, errForeignAnswer, resp.Status)
 		}
 		r.Problem.RetryAfter(int(route.RetryAfterIn(resp.Header).Seconds()))
+
 		_, encoded, _ := strings.Cut(path, "?")
 		query, _ := url.ParseQuery(encoded) // only used to quote a wrong value
 		for i, e := range r.Problem.Errors {
@@ -163,6 +164,7 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 				}
 			}
 		}
+
 		switch {
 		case resp.StatusCode == http.StatusUnauthorized && c.token == nil:
 			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere run writ login URL, " +
@@ -213,7 +215,7 @@ func (e *AddressError) Error() string { return e.err.Error() + "; " + e.remedy }
 func (e *AddressError) Unwrap() error { return e.err }
 
 // explainAddress returns permanent errors as AddressErrors. Expired certificates and refused
-// connections are temporary: the service may renew the one and start soon.
+// connections are temporary: the service may soon renew its certificate, or start.
 func explainAddress(err error) error {
 	var untrusted *tls.CertificateVerificationError
 	var invalid x509.CertificateInvalidError

@@ -44,6 +44,7 @@ func (f Flags) OpenExport(ctx context.Context, path string, stdin io.Reader) (x 
 			size = info.Size()
 		}
 	}
+
 	if x.Export, err = audit.OpenExport(interruptible(ctx, body), size); err != nil {
 		return x, errors.Join(fmt.Errorf("%s: %w", path, err), body.Close())
 	}

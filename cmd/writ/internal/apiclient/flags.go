@@ -71,7 +71,7 @@ func (f *Flags) useExportedToken() {
 	}
 }
 
-// locate decides which service is meant, and reports whether that is the one of f.local.
+// locate chooses the service to call, and reports whether it is the one that f.local configures.
 func (f *Flags) locate() (local bool, err error) {
 	urlFlagGiven := f.urlFlag != nil && f.urlFlag.Changed
 	named := f.URL != "" || urlFlagGiven
@@ -85,6 +85,7 @@ func (f *Flags) locate() (local bool, err error) {
 		f.useExportedToken()
 		return false, nil
 	}
+
 	if f.local == nil {
 		path := config.DefaultPath()
 		f.local, _ = config.Load(path, os.Environ()) // most clients have none
@@ -99,6 +100,7 @@ func (f *Flags) locate() (local bool, err error) {
 			}
 		}
 	}
+
 	if f.local == nil {
 		f.URL = "http://" + cmp.Or(os.Getenv(config.ListenVariable), config.DefaultListen)
 	} else {
@@ -122,6 +124,7 @@ func (f Flags) Open() (*Client, error) {
 		f.Replay = nil
 		return replay(f)
 	}
+
 	local, err := f.locate()
 	if err != nil {
 		return nil, err
@@ -132,10 +135,12 @@ func (f Flags) Open() (*Client, error) {
 			"--as only works on the service's machine, with its configuration, and without a URL, token or certificate",
 		)
 	}
+
 	c, err := f.connect()
 	if err != nil || !local {
 		return c, err
 	}
+
 	c.packaged = f.local.Source == config.PackagedPath && files.Stat("/run/systemd/system") != nil
 	if f.usesSocket() {
 		c.socket = newSocket(f.local.SocketPath(), f.person)
@@ -168,6 +173,7 @@ func (f Flags) connect() (*Client, error) {
 	if err != nil || !isServiceURL(u) {
 		return nil, console.Usagef("--url: %q is not the URL of a service, such as http://%s", f.URL, config.DefaultListen)
 	}
+
 	c := &Client{Base: u.Scheme + "://" + u.Host}
 	if f.token != "" {
 		c.token = []byte(f.token)
@@ -176,10 +182,12 @@ func (f Flags) connect() (*Client, error) {
 			return nil, err
 		}
 	}
+
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if conf.RootCAs, err = files.ReadCAs(f.caFile); err != nil {
 		return nil, fmt.Errorf("--service-ca-file: %w", err)
 	}
+
 	if (f.certFile == "") != (f.keyFile == "") {
 		return nil, console.Usagef("--client-cert-file and --client-key-file go together")
 	}
@@ -190,6 +198,7 @@ func (f Flags) connect() (*Client, error) {
 		}
 		conf.Certificates = []tls.Certificate{cert}
 	}
+
 	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: localenv.Dial})
 	return c, nil
 }

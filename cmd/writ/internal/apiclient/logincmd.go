@@ -57,6 +57,7 @@ On the service's machine, use sudo instead. writ logout deletes what was stored.
 			if err := console.OneOf(cmd, "key", "agent-key"); err != nil {
 				return err
 			}
+
 			f.URL = pageAddress(args[0])
 			r, err := logIn(cmd.Context(), c, f, l)
 			if err != nil {
@@ -65,6 +66,7 @@ On the service's machine, use sudo instead. writ logout deletes what was stored.
 			return c.Show(r, func(w io.Writer) { r.text(console.SafeWriter{W: w}) })
 		},
 	}
+
 	f.registerCredentials(cmd)
 	cmd.Flags().StringVar(&l.Key, "key", "", "file of the private key that you approve with")
 	cmd.Flags().StringVar(&l.AgentKey, "agent-key", "", "fingerprint (SHA256:...) of a key of the ssh-agent that you approve with")
@@ -85,6 +87,7 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	if err != nil {
 		return loginResult{}, err
 	}
+
 	s, err := service.Session(ctx)
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Status == http.StatusUnauthorized && service.token == nil {
 		if service.token, err = askToken(ctx, c, service.Base); err == nil {
@@ -94,6 +97,7 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	if err != nil {
 		return loginResult{}, err
 	}
+
 	r := loginResult{URL: service.Base, Name: cmp.Or(s.Person, s.Name)}
 	l.URL = service.Base
 	l.Token = string(service.token)
@@ -103,7 +107,8 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	if l.Token != "" {
 		r.Warnings = unencrypted(l.URL)
 	}
-	policy, _ := service.Policy(ctx) // a token that only requests may not read it
+
+	policy, _ := service.Policy(ctx) // a token that can only make requests can't read the policy
 	warning, err := l.chooseKey(r.Name, policy.Keys)
 	if err != nil {
 		return loginResult{}, err
@@ -111,6 +116,7 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	if warning != "" {
 		r.Warnings = append(r.Warnings, warning)
 	}
+
 	for _, path := range []*string{&l.CAFile, &l.CertFile, &l.KeyFile, &l.Key} {
 		if *path == "" {
 			continue
@@ -119,6 +125,7 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 			return loginResult{}, err
 		}
 	}
+
 	r.Key = l.Key + l.AgentKey
 	r.File, err = l.save()
 	return r, err
@@ -159,6 +166,7 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 	find := func(fingerprint string) int {
 		return slices.IndexFunc(listed, func(k httpapi.PolicyKey) bool { return k.Fingerprint == fingerprint && k.Counts })
 	}
+
 	if l.Key == "" && l.AgentKey == "" {
 		home, _ := localenv.Home()
 		public, _ := filepath.Glob(filepath.Join(home, ".ssh", "*.pub"))
@@ -171,6 +179,7 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 		}
 		return "", nil
 	}
+
 	fingerprint := l.AgentKey
 	if l.Key != "" {
 		if _, err := files.Read(l.Key, writfile.MaxKeyFileBytes); err != nil {
@@ -184,6 +193,7 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 			)
 		}
 	}
+
 	if i := find(fingerprint); i >= 0 {
 		l.Format = listed[i].Format
 	} else if len(listed) > 0 {

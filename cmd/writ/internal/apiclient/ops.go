@@ -108,6 +108,7 @@ func completeNonce(given, what string, list func(prefix string) ([]string, error
 	if n, err := op.ParseNonce(given); err == nil {
 		return n, nil
 	}
+
 	nonces, err := list(given)
 	if err != nil {
 		return "", err
@@ -118,6 +119,7 @@ func completeNonce(given, what string, list func(prefix string) ([]string, error
 			found = append(found, op.Nonce(n))
 		}
 	}
+
 	switch len(found) {
 	case 1:
 		return found[0], nil
@@ -162,6 +164,7 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 	if err != nil {
 		return ops.RecoveryItem{}, err
 	}
+
 	if given = BareID(given); IsOpID(given) {
 		n, err := c.NonceOfAttempt(ctx, given)
 		if err != nil {
@@ -169,6 +172,7 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 		}
 		given = cmp.Or(string(n), given)
 	}
+
 	n, err := completeNonce(given, "op in flight", func(string) ([]string, error) {
 		nonces := make([]string, len(r.Ops))
 		for i, it := range r.Ops {
@@ -179,11 +183,13 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 	if err != nil {
 		return ops.RecoveryItem{}, err
 	}
+
 	for _, it := range r.Ops {
 		if it.Nonce == string(n) {
 			return it, nil
 		}
 	}
+
 	why := "it has ended, or never ran here"
 	if !r.CaughtUp {
 		why += ", or the service's view lags behind its ledger"

@@ -32,7 +32,8 @@ func (c *Client) ConfirmPasskey(
 	if err := c.Get(ctx, at, &made); err != nil {
 		return ConfirmedPasskey{}, err
 	}
-	// The service checked this, too. But the policy decides who may destroy what.
+
+	// Repeat the service's check, because the key goes into the policy, which decides who may destroy what.
 	key, err := signedop.ParseKey(made.Key, signedop.WebAuthn)
 	if err == nil {
 		key, err = key.WithOrigins([]string{made.Origin})
@@ -43,6 +44,7 @@ func (c *Client) ConfirmPasskey(
 	if err != nil {
 		return ConfirmedPasskey{}, fmt.Errorf("the service returned a passkey that can't be used: %w", err)
 	}
+
 	file, err := write(gate.Key{Key: made.Key, Format: signedop.WebAuthn.String(), Origins: []string{made.Origin}})
 	if err != nil {
 		return ConfirmedPasskey{}, err
@@ -55,6 +57,7 @@ func (c *Client) ConfirmPasskey(
 				policyPath, err,
 			)
 	}
+
 	p, err := c.Policy(ctx) // callers without a token may not read it
 	holds := func(r httpapi.PolicyRole) bool { return slices.Contains(r.Holders, person) }
 	return ConfirmedPasskey{

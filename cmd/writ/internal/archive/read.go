@@ -115,6 +115,7 @@ func read(ctx context.Context, from io.Reader, store func(name string, size int6
 	if err != nil {
 		return nil, err
 	}
+
 	hasLedger := false
 	for {
 		h, err := r.next()
@@ -127,6 +128,7 @@ func read(ctx context.Context, from io.Reader, store func(name string, size int6
 		if err != nil {
 			return nil, damaged(ctx, err)
 		}
+
 		folder, name, _ := strings.Cut(h.Name, "/")
 		if folder == FilesFolder {
 			err = damaged(ctx, r.readFile("/"+name, h))
@@ -139,10 +141,12 @@ func read(ctx context.Context, from io.Reader, store func(name string, size int6
 			return nil, err
 		}
 	}
+
 	// The checksum comes after the end of the tar file.
 	if _, err := io.CopyN(io.Discard, r.stream, 1<<20); !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: its end is wrong (%v)", ErrDamaged, err)
 	}
+
 	slices.SortFunc(r.Contents, func(a, b File) int { return slices.Index(r.Files, a.Path) - slices.Index(r.Files, b.Path) })
 	sameFiles := slices.EqualFunc(r.Files, r.Contents, func(name string, f File) bool { return name == f.Path })
 	if !hasLedger || !sameFiles || !slices.Contains(r.Files, r.Config) {

@@ -24,6 +24,7 @@ func Write(ctx context.Context, w io.Writer, m Manifest, files []File, ledger, c
 	if err != nil {
 		return err
 	}
+
 	zipped, err := gzip.NewWriterLevel(w, gzip.BestSpeed) // the ledger is compressed already
 	if err != nil {
 		return err
@@ -32,11 +33,13 @@ func Write(ctx context.Context, w io.Writer, m Manifest, files []File, ledger, c
 	if err := out.addFile(ManifestName, File{Data: manifest, Mode: 0o600}); err != nil {
 		return err
 	}
+
 	for _, f := range files {
 		if err := out.addFile(FilesFolder+filepath.ToSlash(f.Path), f); err != nil {
 			return err
 		}
 	}
+
 	if err := out.addFolder(ctx, LedgerFolder, ledger); err != nil {
 		return err
 	}
@@ -73,7 +76,8 @@ func (w writer) addFile(name string, f File) error {
 	return err
 }
 
-// addFolder adds the regular files of a folder. It follows no link out of it: the service can write there, and root reads.
+// addFolder adds the regular files of a folder. It follows no link that leaves the folder, because the service can
+// write there and the backup reads as root.
 func (w writer) addFolder(ctx context.Context, as, folder string) error {
 	mayBeGone := func(err error) bool { return as == ChangesFolder && errors.Is(err, fs.ErrNotExist) }
 	root, err := os.OpenRoot(folder)
@@ -84,6 +88,7 @@ func (w writer) addFolder(ctx context.Context, as, folder string) error {
 		return err
 	}
 	defer root.Close()
+
 	opened, err := root.Stat(".")
 	if err == nil {
 		err = checkLink(folder, opened)
@@ -91,6 +96,7 @@ func (w writer) addFolder(ctx context.Context, as, folder string) error {
 	if err != nil {
 		return err
 	}
+
 	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			err = w.copyFile(ctx, path.Join(as, name), root, name)
@@ -156,6 +162,7 @@ func ReadFile(name string, service fs.FileInfo) (File, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxFilesBytes {
 		return File{}, fmt.Errorf("read %s: it is not a regular file of at most %d bytes", name, maxFilesBytes)
 	}
+
 	opened, err := os.Open(name) //nolint:gosec // the configuration names the file
 	if err != nil {
 		return File{}, err
@@ -167,6 +174,7 @@ func ReadFile(name string, service fs.FileInfo) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
+
 	f := File{Path: name, Mode: info.Mode().Perm()}
 	user, group := ownerOf(info)
 	servicesUser, servicesGroup := ownerOf(service)

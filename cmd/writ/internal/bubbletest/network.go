@@ -52,6 +52,7 @@ func (n *network) listen(_ context.Context, kind, address string) (net.Listener,
 	if address == "127.0.0.1:0" {
 		address = porttest.Refusing(n.t) // a dialer that bypasses this network must not reach a real server
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if kind == "unix" {
@@ -62,9 +63,11 @@ func (n *network) listen(_ context.Context, kind, address string) (net.Listener,
 			return nil, err
 		}
 	}
+
 	if n.listeners[address] != nil {
 		return nil, &net.OpError{Op: "listen", Net: kind, Err: syscall.EADDRINUSE}
 	}
+
 	l := &listener{address: address, incoming: make(chan net.Conn), closed: make(chan struct{})}
 	l.close = sync.OnceFunc(func() {
 		n.change(func() { delete(n.listeners, address) })
@@ -79,9 +82,11 @@ func (n *network) dial(ctx context.Context, kind, address string) (net.Conn, err
 		name, _ := os.ReadFile(address) // without the file, no listener matches
 		address = string(name)
 	}
+
 	n.mu.Lock()
 	l, cut, clusters := n.listeners[strings.Replace(address, "localhost", "127.0.0.1", 1)], n.hostCut, n.clusters
 	n.mu.Unlock()
+
 	if l != nil {
 		near, far := net.Pipe()
 		select {

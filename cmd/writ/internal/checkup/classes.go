@@ -32,6 +32,7 @@ func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 			all[c] = r
 		}
 	}
+
 	for _, role := range doc.Roles {
 		for _, rule := range role.Allow {
 			add(rule.Classes, rule.On)
@@ -46,6 +47,7 @@ func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 	for _, rule := range doc.Benign {
 		add(rule.Classes, rule.On)
 	}
+
 	for c, r := range all {
 		if slices.Contains(r.Storages, gate.AllStorages) {
 			r.Storages = nil // the rights are then on /storage, where new storages inherit them

@@ -42,11 +42,13 @@ func (c *Checkup) Certificates(endpoints []inventory.EndpointCheck) {
 			continue
 		}
 		seen[cert.Fingerprint] = true
+
 		basis, err := c.Trust.Check(hosttrust.AddressOf(s.URL), cert.Chain)
 		if err != nil {
 			c.add(Fail, "certificate", pvehost.Remedy(err), "%v", err)
 			continue
 		}
+
 		how := "trusted by " + string(basis)
 		until := console.Time(cert.NotAfter)
 		switch {
@@ -71,12 +73,14 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 			urls[s.For] = s
 		}
 	}
+
 	online := endpoints[0].Online
 	for _, node := range slices.Sorted(maps.Keys(urls)) {
 		if _, there := online[node]; !there {
 			c.failNode(node, "node "+node, "correct host.proxmox.nodes", "the cluster has no such node")
 		}
 	}
+
 	for _, node := range slices.Sorted(maps.Keys(online)) {
 		c.progress("look at node " + node)
 		if !online[node] {
@@ -84,6 +88,7 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 				"bring it back: nothing is launched on it, and what was in flight there waits", "it is offline")
 			continue
 		}
+
 		s, listed := urls[node]
 		switch {
 		case !listed && (c.Host.Mode() != access.ModeAttempt || endpoints[0].Node == node):
@@ -101,6 +106,7 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 		default:
 			c.ok("node "+node, "online, answers at %s", s.URL)
 		}
+
 		c.checkClock(ctx, node)
 		more(node)
 	}

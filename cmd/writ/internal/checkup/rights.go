@@ -23,6 +23,7 @@ func (c *Checkup) ServiceUser(ctx context.Context) bool {
 	if c.Host.Mode() != access.ModeAttempt {
 		return true
 	}
+
 	c.progress("log in")
 	const check = "service user"
 	user := c.Conf.Host.Proxmox.User
@@ -31,6 +32,7 @@ func (c *Checkup) ServiceUser(ctx context.Context) bool {
 			"or correct its password: pveum passwd "+user, "%v", err)
 		return false
 	}
+
 	alive, spent, others, err := c.Host.Access.OwnTokens(ctx, c.Now())
 	switch {
 	case err != nil:
@@ -50,6 +52,7 @@ func (c *Checkup) Roles(have map[string][]string) {
 	const check = "attempt roles"
 	want := c.Host.Access.AttemptRoles(c.Classes)
 	needs := access.Needs(access.ModeAttempt, c.Classes)
+
 	var wrong, optional []string
 	for _, role := range slices.Sorted(maps.Keys(want)) {
 		held, there := have[role]
@@ -63,6 +66,7 @@ func (c *Checkup) Roles(have map[string][]string) {
 			wrong = append(wrong, fmt.Sprintf("role %s holds %q, and must hold %s alone", role, held, want[role]))
 		}
 	}
+
 	switch {
 	case len(wrong) > 0:
 		c.failAccess(check, "run the commands below", "%s", strings.Join(append(wrong, optional...), "\n"))
@@ -97,6 +101,7 @@ func (c *Checkup) Privileges(ctx context.Context) (needs []access.Need, lacks []
 		c.failAccess(check, "", "%v", err)
 		return nil, nil, false
 	}
+
 	var toMove []string
 	for _, l := range lacks {
 		found := fmt.Sprintf("%s on %s for %s: %s (to %s; for %s)",
@@ -110,6 +115,7 @@ func (c *Checkup) Privileges(ctx context.Context) (needs []access.Need, lacks []
 			c.add(Warn, check, remedy, "%s", found)
 		}
 	}
+
 	if len(toMove) > 0 {
 		c.add(Warn, check, remedy+": the token then only needs audit rights",
 			"%s still makes the reads that %s should make, for which that user lacks\n%s",

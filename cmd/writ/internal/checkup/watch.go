@@ -49,7 +49,7 @@ func NewWatch(check func(context.Context) (Result, error), clock journal.Clock) 
 	return &Watch{check: check, clock: clock, asked: make(chan struct{}, 1), next: make(chan struct{})}
 }
 
-// Run makes checkups until ctx ends. Unless people ask, it makes the first after a minute, when a booting host is up.
+// Run makes checkups until ctx ends. Unless a checkup is requested, the first one waits a minute, so that a booting host is up.
 func (w *Watch) Run(ctx context.Context) {
 	ticks := make(chan struct{})
 	var ticking sync.WaitGroup
@@ -62,6 +62,7 @@ func (w *Watch) Run(ctx context.Context) {
 			}
 		}
 	})
+
 	for {
 		select {
 		case <-ctx.Done():

@@ -42,6 +42,7 @@ func (s *stack) serveSimulator(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
+
 	if err := s.createLedger(ctx, dir); err != nil {
 		return err
 	}
@@ -50,6 +51,7 @@ func (s *stack) serveSimulator(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	s.Say("writ is running on a SIMULATED cluster. Nothing that it destroys is real.")
 	s.printAddresses(url.UserPassword(db.Username, string(password)))
 	s.Say("\nTo use a real host, %s\n", stepsToRealHost)

@@ -64,6 +64,7 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 		return err
 	}
 	s.kind = string(kind)
+
 	at := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "-") })
 	if at < 0 || slices.Contains(args, "--help") {
 		return s.run(ctx, s.Out, args...)
@@ -71,6 +72,7 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 	if err := s.setEnvironment(); err != nil {
 		return err
 	}
+
 	switch args[at] {
 	case "serve":
 		return s.serve(ctx, args)
@@ -85,6 +87,7 @@ func (s *stack) dispatch(ctx context.Context, args []string) error {
 		}
 		args = slices.Insert(args, at+1, "--start="+startCommand+"\n# "+inviteHint)
 	}
+
 	saysSoItself := slices.Equal(args, []string{"status"})
 	if s.kind == simulated && !saysSoItself {
 		s.Say("This cluster is simulated.")

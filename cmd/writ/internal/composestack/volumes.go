@@ -20,11 +20,13 @@ func (s *stack) checkVolumes(ctx context.Context) error {
 	if os.Getenv("WRIT_STORE_EVENTSTOREDB_CONNECTION") != db.Connection {
 		return nil // the operator has moved the ledger to another database
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, volumeCheckTimeout)
 	defer cancel()
 	hasLedger, err := ledger.ExistsIn(ctx, db)
 	isKnown := err == nil // otherwise the command itself waits for the database, or reports the error
 	hasConfig := !files.Missing(config.DefaultPath())
+
 	// Older versions of Compose can pass another project's name here, so never advise removing a volume that may hold real data.
 	prefix := os.Getenv("STACK_PROJECT") + "_"
 	const seeManual = "\nSee docs/containers.md#a-lost-volume"

@@ -48,6 +48,7 @@ func (c *Config) checkCallers() *keyError {
 			}
 		}
 	}
+
 	cl := c.Clients
 	switch {
 	case cl.CAFile != "" && c.TLS.CertFile == "":

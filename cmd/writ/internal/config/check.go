@@ -38,12 +38,14 @@ func (c *Config) check() *keyError {
 	if err := signedop.CheckName(c.Instance); err != nil {
 		return &keyError{"instance", err.Error(), ""}
 	}
+
 	if b := c.Store.check(); b != nil {
 		return b
 	}
 	if c.Policy.Path == "" {
 		return &keyError{"policy.path", "missing", "the policy file; writ init makes an example"}
 	}
+
 	for _, check := range []func() *keyError{
 		c.checkListen, c.checkEvents, c.checkGateway, c.checkPage, c.checkCallers, c.Host.Proxmox.check,
 		c.checkNotify, c.checkTracing, c.checkRest,
@@ -78,6 +80,7 @@ func (c *Config) checkRest() *keyError {
 		}
 		return &keyError{key, fmt.Sprintf("%q is unknown", got), "one of " + strings.Join(allowed, ", ")}
 	}
+
 	for _, limit := range []struct {
 		key      string
 		got, max int
@@ -96,6 +99,7 @@ func (c *Config) checkRest() *keyError {
 	if got, all := c.Limits.OpenRequestsPerCaller, c.Limits.OpenRequests; got < 1 || got > all {
 		return &keyError{"limits.open_requests_per_caller", fmt.Sprintf("%d is not from 1 to limits.open_requests, %d", got, all), ""}
 	}
+
 	if b := oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error"); b != nil {
 		return b
 	}

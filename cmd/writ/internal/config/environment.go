@@ -49,6 +49,7 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 		if !strings.HasPrefix(name, EnvPrefix) || strings.HasPrefix(name, TestPrefix) {
 			continue
 		}
+
 		switch name {
 		case PathVariable, URLVariable, TokenFileVariable, TokenVariable, CIVariable:
 			continue
@@ -59,6 +60,7 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 			if endsInLineEnd(value) {
 				return nil, lineEnd(name)
 			}
+
 			switch name {
 			case secretVariable:
 				c.Host.Proxmox.Secret = Secret(value)
@@ -69,6 +71,7 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 			}
 			continue
 		}
+
 		i := slices.IndexFunc(keys, func(k environKey) bool { return k.variable == name })
 		if i < 0 && serviceLink.MatchString(kv) {
 			continue
@@ -76,6 +79,7 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 		if i < 0 {
 			return nil, &files.YAMLError{Path: name, Why: "there is no such key in the configuration", Hint: suggestVariable(name, keys)}
 		}
+
 		if err := keys[i].set(name, value); err != nil {
 			return nil, err
 		}

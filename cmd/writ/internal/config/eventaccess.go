@@ -38,6 +38,7 @@ func (e EventAccess) Check(listen string) error {
 	if _, err := net.LookupPort("tcp", port); err != nil {
 		return console.Usagef("--listen: %q is not a port", port)
 	}
+
 	if e.Insecure || onThisMachine(host) {
 		return nil
 	}

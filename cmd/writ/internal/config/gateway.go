@@ -35,18 +35,21 @@ func (c *Config) checkGateway() *keyError {
 			}
 		}
 	}
+
 	if s.ProxmoxListen == "" {
 		if s.ProxmoxTLS != (TLS{}) {
 			return &keyError{"serve.proxmox_listen", "missing, and proxmox_tls does nothing without it", "such as 127.0.0.1:8006"}
 		}
 		return nil
 	}
+
 	if time.Duration(s.ProxmoxChangesKeep) < 24*time.Hour {
 		return &keyError{"serve.proxmox_changes_keep", "shorter than a day", "such as 366d"}
 	}
 	if !c.Store.Remote() && within(s.ProxmoxChanges, c.Store.Embedded.Path) {
 		return &keyError{"serve.proxmox_changes", "inside the ledger's folder", "keep them elsewhere, preferably on another disk"}
 	}
+
 	if err := route.CheckListen(s.ProxmoxListen, true); err != nil {
 		return &keyError{"serve.proxmox_listen", err.Error(), "such as 127.0.0.1:8006"}
 	}

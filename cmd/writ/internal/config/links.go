@@ -68,6 +68,7 @@ func (c *Config) AddLink(page string, as TokenEntry, save func(link string) erro
 		} else if err := file.Tokens[i].fits(as); err != nil {
 			return err
 		}
+
 		t := &file.Tokens[i]
 		// Sessions of older links have ended.
 		t.Links = slices.DeleteFunc(t.Links, func(l LinkEntry) bool {
@@ -77,7 +78,7 @@ func (c *Config) AddLink(page string, as TokenEntry, save func(link string) erro
 		entry = *t
 		return nil
 	}, func() error {
-		// Browsers don't send what follows #. So it is in no log, and link previews in chats don't
+		// Browsers don't send what follows #. So the secret appears in no log, and link previews in chats don't
 		// use the link up.
 		return save(page + "/#/sign-in/" + secret)
 	})

@@ -186,6 +186,7 @@ func (n Notify) collector() (notice.EventTarget, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url_file: %w", err)
 	}
+
 	cas, err := files.ReadCAs(n.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
@@ -197,6 +198,7 @@ func (n Notify) collector() (notice.EventTarget, error) {
 			return nil, fmt.Errorf("cert_file: %w", err)
 		}
 	}
+
 	switch n.Type {
 	case "syslog":
 		return notify.Syslog(address, n.Framing, secure)
@@ -207,6 +209,7 @@ func (n Notify) collector() (notice.EventTarget, error) {
 		}
 		return notify.Splunk(address, token, secure)
 	}
+
 	header, err := readHeaders(n.SecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("secret_file: %w", err)
@@ -220,6 +223,7 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url_file: %w", err)
 	}
+
 	readSecret := files.ReadToken
 	if n.Type == "mail" {
 		readSecret = files.ReadSecret // a password may have any character
@@ -232,6 +236,7 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}
+
 	one := func(t notice.Target, err error) ([]notice.Target, error) { return []notice.Target{t}, err }
 	switch n.Type {
 	case "webhook":
@@ -241,6 +246,7 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 	case "ntfy":
 		return one(notify.Ntfy(address, secret, cas))
 	}
+
 	var all []notice.Target
 	for _, to := range n.Mail.To {
 		t, err := notify.Mail(notify.Mailing{

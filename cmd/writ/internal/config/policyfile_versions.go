@@ -57,11 +57,12 @@ func ReplacePolicy(path string, text []byte) error {
 	return nil
 }
 
-// KeepPolicy copies a policy file to PolicyVersions, unless that has the version. The empty template needs no copy.
+// KeepPolicy copies a policy file to PolicyVersions, unless this version is already there. The empty template needs no copy.
 func KeepPolicy(path string) error {
 	if policy, err := ReadPolicy(path); err == nil && policy.Document.IsTemplate() {
 		return nil
 	}
+
 	info, err := os.Stat(path)
 	if err != nil {
 		return files.Error("read", path, err)
@@ -70,14 +71,16 @@ func KeepPolicy(path string) error {
 	if err != nil {
 		return err
 	}
+
 	name := fmt.Sprintf("%s-%.12s.yaml", info.ModTime().UTC().Format("2006-01-02-150405"), op.DigestOf(text).String())
 	copied := filepath.Join(PolicyVersions(path), name)
 	if files.Stat(copied) != nil {
 		return nil
 	}
+
 	err = files.MakeFolder(filepath.Dir(copied))
 	if err == nil {
-		err = files.Replace(copied, text) // atomic, so a crash leaves no half copy under this name
+		err = files.Replace(copied, text) // atomic, so a crash leaves no partial copy under this name
 	}
 	if err != nil {
 		return fmt.Errorf("%s was not changed, because its present version can't be kept: %w", path, err)

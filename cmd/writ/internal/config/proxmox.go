@@ -78,6 +78,7 @@ func (p *Proxmox) check() *keyError {
 			return bad
 		}
 	}
+
 	if p.TokenID == "" {
 		return &keyError{at + "token_id", "missing", "the API token's full name, user@realm!name"}
 	}
@@ -86,6 +87,7 @@ func (p *Proxmox) check() *keyError {
 			d, minLiftFenceAfter)
 		return &keyError{at + "lift_fence_after", why, "such as 5m, or 0 to leave the protection to people"}
 	}
+
 	for i, who := range p.NoAlarmFor {
 		p.NoAlarmFor[i] = strings.ReplaceAll(who, "\u2060", "") // invisible, and in names that people copy from older chat messages
 		if !strings.Contains(who, "@") {
@@ -95,6 +97,7 @@ func (p *Proxmox) check() *keyError {
 			}
 		}
 	}
+
 	switch {
 	case p.TokenSecretFile == "" && p.Secret == "":
 		return &keyError{at + "token_secret_file", "missing", "a file that holds the token's secret, or the variable " + secretVariable}

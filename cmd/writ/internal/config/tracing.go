@@ -41,6 +41,7 @@ func (c *Config) checkTracing() *keyError {
 		}
 		return nil
 	}
+
 	if err := tracing.CheckEndpoint(t.Endpoint); err != nil {
 		return &keyError{"tracing.endpoint", err.Error(), ""}
 	}
@@ -54,6 +55,7 @@ func (c *Config) checkTracing() *keyError {
 			"give an https endpoint, or leave headers_file out",
 		}
 	}
+
 	if !(t.Sample >= 0 && t.Sample <= 1) {
 		return &keyError{"tracing.sample", strconv.FormatFloat(t.Sample, 'g', -1, 64) + " is not from 0 to 1", "0.1 traces one op in ten"}
 	}

@@ -41,12 +41,14 @@ func printUsage(w io.Writer, cmd *cobra.Command) {
 	if cmd.HasAvailableSubCommands() {
 		fmt.Fprintf(w, "  %s [command]\n", cmd.CommandPath())
 	}
+
 	if cmd.HasExample() {
 		fmt.Fprint(w, "\nExamples:\n")
 		for _, line := range joinLines(cmd.Example) {
 			printHelpLine(w, line)
 		}
 	}
+
 	if cmd.HasAvailableSubCommands() {
 		for _, group := range cmd.Groups() {
 			listCommands(w, cmd, group.Title, group.ID)
@@ -54,6 +56,7 @@ func printUsage(w io.Writer, cmd *cobra.Command) {
 		listCommands(w, cmd, "Available Commands:", "")
 		listNames(w, cmd)
 	}
+
 	listFlags(w, "Flags:", cmd.LocalFlags())
 	listFlags(w, "Global Flags:", cmd.InheritedFlags())
 	if cmd.HasAvailableSubCommands() {
@@ -185,6 +188,7 @@ func printHelpLine(w io.Writer, line string) {
 	words := strings.TrimLeft(line, " ")
 	indent := line[:len(line)-len(words)]
 	term := termLine.FindStringSubmatch(line)
+
 	switch {
 	case utf8.RuneCountInString(line) <= helpWidth:
 		fmt.Fprintln(w, line)

@@ -83,7 +83,8 @@ func (c *Console) AskSecret(ctx context.Context, prompt string) ([]byte, error) 
 	if err != nil {
 		return nil, fmt.Errorf("read passphrase: %w", err)
 	}
-	// Before printing the prompt, or a fast paste would be visible.
+
+	// Turn off the echo before printing the prompt, or a fast paste would be visible.
 	err = hideTyping(terminal)
 	fmt.Fprint(c.Err, prompt)
 	var secret []byte
@@ -91,7 +92,8 @@ func (c *Console) AskSecret(ctx context.Context, prompt string) ([]byte, error) 
 		secret, err = untilInterrupted(ctx, func() ([]byte, error) { return term.ReadPassword(terminal) })
 	}
 	fmt.Fprintln(c.Err)
-	// After an interrupt, too, the terminal must echo again.
+
+	// Restore the echo, even after an interrupt.
 	err = errors.Join(err, term.Restore(terminal, asFound))
 	if err != nil && !errors.Is(err, ErrInterrupted) {
 		err = fmt.Errorf("read passphrase: %w", err)

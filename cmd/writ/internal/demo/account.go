@@ -200,6 +200,7 @@ func (w *world) signersOnRecord(o op.Op) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var keys []signedop.Key
 	for _, p := range w.people {
 		keys = append(keys, p.signer.Key())
@@ -208,6 +209,7 @@ func (w *world) signersOnRecord(o op.Op) (string, error) {
 	if verified == nil || u.Digest() != o.Started.PayloadSHA256 {
 		return "no valid signature", nil
 	}
+
 	var names []string
 	for _, k := range verified.Keys() {
 		for _, p := range w.people {

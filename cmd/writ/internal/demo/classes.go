@@ -26,6 +26,7 @@ func sceneOtherClasses() scene {
 			); err != nil {
 				return err
 			}
+
 			restore, err = w.submitTwice(ctx, "restore over VM 108", op.Intent{
 				Class: op.RestoreOverwrite, Target: op.Target{Node: node, Guest: &op.Guest{Type: op.QEMU, VMID: vmid}},
 				Params: op.Params{Archive: backup.VolID, Storage: "local-lvm"},
@@ -33,6 +34,7 @@ func sceneOtherClasses() scene {
 			if err != nil {
 				return err
 			}
+
 			wipe, err = w.submitTwice(ctx, "wipe the pool tank", op.Intent{
 				Class: op.StorageWipe, Target: op.Target{Node: node, Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}},
 			})

@@ -22,6 +22,7 @@ func sceneCrash() scene {
 	var doc signedop.Document
 	var atKill []string
 	var again answer
+
 	return scene{
 		title: "Killed in the middle",
 		story: "The service now runs as a separate process. The host has accepted the call, but its reply\n" +
@@ -37,6 +38,7 @@ func sceneCrash() scene {
 			if err != nil {
 				return err
 			}
+
 			if err := w.stopService(ctx); err != nil {
 				return err
 			}
@@ -46,6 +48,7 @@ func sceneCrash() scene {
 			if atKill, err = w.events(ctx, doc.Nonce); err != nil {
 				return err
 			}
+
 			if err := w.startService(ctx); err != nil {
 				return err
 			}
@@ -55,6 +58,7 @@ func sceneCrash() scene {
 			if err := <-w.follow(following, doc.Nonce); err != nil {
 				return fmt.Errorf("follow the ledger: %w", err)
 			}
+
 			if again, err = w.deliver(ctx, doc.Intent(), writ); err != nil {
 				return err
 			}
@@ -94,6 +98,7 @@ func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, wri
 		return err
 	}
 	defer stop.Release()
+
 	service, err := w.startProcess(ctx)
 	if err != nil {
 		return err
@@ -101,6 +106,7 @@ func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, wri
 	defer service.kill()
 	w.base = service.url
 	w.subscriber.connect(ctx, w.base, w.token)
+
 	calling, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	ended := make(chan error, 1)
@@ -115,7 +121,8 @@ func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, wri
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	w.subscriber.await(ctx, delivery{doc.Nonce.Stream(), 1, op.TypeLaunching}) // so the kill cuts it off within an op
+
+	w.subscriber.await(ctx, delivery{doc.Nonce.Stream(), 1, op.TypeLaunching}) // so the kill cuts off the subscriber mid-op
 	service.kill()
 	_ = <-ended // the caller gets no response
 	w.show.say("the service is killed, and the caller gets no answer")
@@ -132,6 +139,7 @@ func (w *world) startProcess(ctx context.Context) (*process, error) {
 	if err := os.Remove(address); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
+
 	var log strings.Builder
 	cmd := exec.CommandContext(ctx, self, //nolint:gosec // this program, with files of the demo's own
 		"serve", "--config", w.path("writ.yaml"), "--address-file", address)
@@ -140,11 +148,13 @@ func (w *world) startProcess(ctx context.Context) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	p := &process{cmd: cmd, ended: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait() // it was killed
 		close(p.ended)
 	}()
+
 	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()
 	for {

@@ -148,6 +148,7 @@ func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i inciden
 	if i.own, made = sim.Guest(c.vmid); !made {
 		return i, errors.New("the simulated host did not make the controller's machine")
 	}
+
 	for range 1 + lateDeletes {
 		if _, taken := sim.Guest(c.vmid); !taken {
 			i.next, err = sim.AddGuest(pvesim.Guest{
@@ -164,6 +165,7 @@ func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i inciden
 				return i, errors.New("the simulated host gave the new disk another name than the old one had: the scene shows nothing")
 			}
 		}
+
 		got, err := c.remove(ctx)
 		if err != nil {
 			return i, err
@@ -178,6 +180,7 @@ func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i inciden
 			return i, err
 		}
 	}
+
 	for _, e := range sim.Effects() {
 		if e.Kind == cluster.GuestDestroyed && e.VMID == c.vmid && e.Instance != i.own.Instance {
 			i.lost++
@@ -226,10 +229,12 @@ func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
 		NotBefore:   now,
 		ExpiresAt:   now.AddDate(0, 0, 90), // the page warns of an order that expires soon
 	}
+
 	signed, err := signedop.SealStandingOrder(s, w.signers("bob", "carol")...)
 	if err != nil {
 		return "", err
 	}
+
 	var got struct{ Nonce, Reason, Detail string }
 	if _, err := w.call(ctx, http.MethodPost, "/v1/standing", w.token, map[string][]byte{"envelope": signed}, &got); err != nil {
 		return "", err
@@ -261,6 +266,7 @@ func sceneAccount() scene {
 				return err
 			}
 			w.show.say("on disk: %d ops; on the host: %d machines destroyed", len(ops), countDestroyed(w.sim))
+
 			if err := w.startService(ctx); err != nil {
 				return err
 			}
@@ -285,6 +291,7 @@ func sceneAccount() scene {
 					unended++
 				}
 			}
+
 			for _, e := range w.sim.Effects() {
 				if e.Kind == cluster.GuestDestroyed {
 					destroyed = append(destroyed, e.UPID)
@@ -295,6 +302,7 @@ func sceneAccount() scene {
 					strangers++
 				}
 			}
+
 			slices.Sort(succeeded)
 			slices.Sort(destroyed)
 			return []claim{

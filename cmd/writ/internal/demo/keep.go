@@ -37,6 +37,7 @@ func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 			return p, err
 		}
 	}
+
 	p.waits, err = w.request(ctx, w.scriptToken, "", map[string]any{
 		"intent": op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 210}}},
 		"reason": "OPS-130: the new shop has been live for a month",
@@ -47,6 +48,7 @@ func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 	if _, err := w.awaitBin(ctx, p.waits.Nonce); err != nil {
 		return p, err
 	}
+
 	p.page = w.page
 	path := w.path("writ.yaml")
 	text, err := os.ReadFile(path) //nolint:gosec // the demo has written it
@@ -57,6 +59,7 @@ func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 	if err := files.Replace(path, fmt.Appendf(text, "  url: %s\n", p.page)); err != nil {
 		return p, err
 	}
+
 	c, err := config.Load(path, nil)
 	if err != nil {
 		return p, err

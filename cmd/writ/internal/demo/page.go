@@ -59,11 +59,13 @@ func (p page) call(ctx context.Context, method, path, form string, data any) err
 		req.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(p.ticket))
 		req.Header.Set("CSRFPreventionToken", p.csrf)
 	}
+
 	resp, err := p.client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	var got struct {
 		Success int
 		Message string

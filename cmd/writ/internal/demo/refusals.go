@@ -26,6 +26,7 @@ func forgeries() []forgery {
 			return d.Intent(), writ, err
 		}
 	}
+
 	return []forgery{
 		{"VMID changed to 108", "bad-signature", func(w *world, d signedop.Document) (op.Intent, []byte, error) {
 			writ, err := w.seal(d, "bob", "carol")
@@ -58,6 +59,7 @@ func sceneRefused() scene {
 	var build, sandbox pvesim.Guest
 	var wanted, reasons []string
 	var nonces []op.Nonce
+
 	return scene{
 		title: "Invalid writs",
 		story: "Five writs about VM 104 \"build-7\" and VM 108 \"sandbox\", each wrong in one way.",
@@ -69,6 +71,7 @@ func sceneRefused() scene {
 			if err != nil {
 				return err
 			}
+
 			for _, f := range forgeries() {
 				doc, err := w.order(ctx, 104, "OPS-125: retire build-7")
 				if err != nil {
@@ -82,6 +85,7 @@ func sceneRefused() scene {
 				if err != nil {
 					return err
 				}
+
 				w.show.answer(f.name, got)
 				nonces = append(nonces, doc.Nonce)
 				wanted = append(wanted, f.reason)
@@ -99,6 +103,7 @@ func sceneRefused() scene {
 				}
 				begun += len(events)
 			}
+
 			recorded, err := w.refusals(ctx)
 			if err != nil {
 				return nil, err

@@ -48,6 +48,7 @@ func sceneUnsigned() scene {
 			if err != nil {
 				return err
 			}
+
 			w.show.answer("destroy VM 105", got)
 			w.row("destroy VM 105, unsigned", decisionText(got), w.effectsText())
 			return nil
@@ -58,6 +59,7 @@ func sceneUnsigned() scene {
 				return nil, err
 			}
 			maps.DeleteFunc(ops, func(_ op.Nonce, o op.Op) bool { return o.Started == nil || o.Started.Target.Guest.VMID != 105 })
+
 			reasons, err := w.refusals(ctx)
 			if err != nil {
 				return nil, err
@@ -78,6 +80,7 @@ func sceneSigned() scene {
 	var doc signedop.Document
 	var got answer
 	var atDoor <-chan []string
+
 	return scene{
 		title: "The same writ, signed",
 		story: "alice requests the destroy. bob and carol read the writ, and sign it for exactly this\n" +
@@ -94,11 +97,13 @@ func sceneSigned() scene {
 				return err
 			}
 			w.kept.intent, w.kept.writ = doc.Intent(), writ
+
 			following, stop := context.WithTimeout(ctx, 30*time.Second)
 			defer stop() // also ends eventsOnArrival if there was no request
 			if atDoor, err = w.eventsOnArrival(following, 105, doc.Nonce); err != nil {
 				return err
 			}
+
 			shown := w.follow(following, doc.Nonce)
 			if got, err = w.deliver(ctx, doc.Intent(), writ); err != nil {
 				return err
@@ -111,6 +116,7 @@ func sceneSigned() scene {
 			} else if err := <-shown; err != nil {
 				return fmt.Errorf("follow the ledger: %w", err)
 			}
+
 			w.show.answer("destroy VM 105, signed", got)
 			w.row("destroy VM 105, signed by two", decisionText(got), w.effectsText())
 			return nil
@@ -124,6 +130,7 @@ func sceneSigned() scene {
 			if err != nil {
 				return nil, err
 			}
+
 			door := <-atDoor
 			return []claim{
 				claimEqual("it succeeded", got.word(), "succeeded"),
@@ -180,6 +187,7 @@ func sceneRedelivered() scene {
 	var doc signedop.Document
 	var done, others int
 	var later answer
+
 	return scene{
 		title: "One writ, submitted 50 times at once, and again later",
 		story: "A runaway retry loop sends the signed writ for VM 106 \"cache-2\" over 50 connections.",
@@ -194,6 +202,7 @@ func sceneRedelivered() scene {
 			if err != nil {
 				return err
 			}
+
 			answers, err := w.deliverAtOnce(ctx, deliveries, doc.Intent(), writ)
 			if err != nil {
 				return err
@@ -206,6 +215,7 @@ func sceneRedelivered() scene {
 				}
 			}
 			w.show.say("%d submissions at once: %d reported success, and %d did not", deliveries, done, others)
+
 			if later, err = w.deliver(ctx, doc.Intent(), writ); err != nil {
 				return err
 			}

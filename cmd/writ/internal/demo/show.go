@@ -140,6 +140,7 @@ func (s *show) summary(w *world, checked, failed int) {
 	if s.asJSON {
 		return
 	}
+
 	s.printf("\n%s\n", s.paint(paintTitle, "What was asked, decided and done"))
 	t := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	fmt.Fprint(t, "   \tASKED\tDECIDED\tDONE ON THE HOST\n")
@@ -147,6 +148,7 @@ func (s *show) summary(w *world, checked, failed int) {
 		fmt.Fprintf(t, "   %d\t%s\t%s\t%s\n", r.Scene, r.Asked, r.Decided, r.Done)
 	}
 	_ = t.Flush() // a failed write shows at the next print
+
 	if failed > 0 {
 		s.printf("\n%s\n", s.paint(paintBad, fmt.Sprintf("%d of %d claims DID NOT HOLD. Do not trust this build; "+
 			"please report it.", failed, checked)))
@@ -157,6 +159,7 @@ func (s *show) summary(w *world, checked, failed int) {
 	if w.Keep {
 		return
 	}
+
 	s.printf("\nTry next:\n")
 	s.printf("  writ demo --keep      the same demo, which then keeps running for you to try\n")
 	s.printf("  writ pvesim --help    a simulated cluster, to take each step yourself as the README shows\n")
@@ -175,15 +178,18 @@ func (s *show) keeping(w *world, p playground) {
 		"url": w.base, "page": p.page, "links": links, "gateway": w.service.GatewayURL, "token_file": token, "config": w.path("writ.yaml"),
 		"cluster": w.server.URL, "folder": w.dir,
 	})
+
 	s.printf("\n%s\n\n", s.paint(paintTitle, "Everything keeps running until you press Ctrl-C."))
 	if w.ComposeService != "" {
 		s.keepingInContainer(w, p)
 		return
 	}
+
 	s.printf("  folder   %s (removed at the end)\n", w.dir)
 	s.printf("  service  %s, alice's token in api-token, API description at /openapi.json\n", w.base)
 	s.printf("  gateway  %s, the cluster's API for tools: destructive calls wait for approval\n", w.service.GatewayURL)
 	s.printf("  cluster  %s, its record of changes is at /sim/effects (curl --cacert ca.pem)\n\n", w.server.URL)
+
 	s.waiting()
 	if _, err := exec.LookPath("writ"); err != nil {
 		if self, err := os.Executable(); err == nil {
@@ -192,6 +198,7 @@ func (s *show) keeping(w *world, p playground) {
 	}
 	s.printf("  cd %s; export WRIT_URL=%s WRIT_TOKEN_FILE=api-token\n", w.dir, w.base)
 	s.approving(p)
+
 	s.printf("Or sign a writ yourself, without asking first:\n\n")
 	s.printf("  writ sign --config writ.yaml --audience %s --qemu %d --requested-by alice \\\n", w.site.Audience(), p.spare)
 	s.printf("      --reason \"my first writ\" --key bob.key --out first.writ\n")
@@ -199,6 +206,7 @@ func (s *show) keeping(w *world, p playground) {
 	s.printf("  writ inspect first.writ --policy policy.yaml\n")
 	s.printf("  writ submit first.writ --wait 30s\n")
 	s.printf("  writ submit first.writ      # again: nothing happens\n\n")
+
 	s.webPage(p)
 	s.printf("\n%s  %s\n", s.paint(paintTitle, "Start here, and click Remove yourself:"), w.service.GatewayURL)
 }

@@ -123,6 +123,7 @@ func (w *world) startCluster() error {
 	}
 	w.sim = sim
 	w.onClose(func() error { sim.Close(); return nil })
+
 	for i, name := range []string{"build-7", "web-3", "cache-2", "", "sandbox", "batch-4"} {
 		if name == "" {
 			continue // 107 is for the incident's controller
@@ -135,6 +136,7 @@ func (w *world) startCluster() error {
 			return err
 		}
 	}
+
 	if _, err := sim.AddGuest(pvesim.Guest{
 		VMID:        photosVMID,
 		Name:        "photos",
@@ -146,6 +148,7 @@ func (w *world) startCluster() error {
 		return err
 	}
 	sim.EditGuest(photosVMID, map[string]string{"onboot": "1"})
+
 	page, err := fs.Sub(standIn, "standin")
 	if err != nil {
 		return err
@@ -154,6 +157,7 @@ func (w *world) startCluster() error {
 		return err
 	}
 	w.onClose(w.server.Close)
+
 	secret, err := simcluster.GrantAccess(sim)
 	if err != nil {
 		return err
@@ -165,6 +169,7 @@ func (w *world) startCluster() error {
 			return err
 		}
 	}
+
 	w.host, err = proxmox.New(proxmox.Config{
 		BaseURL: w.server.URL, Nodes: w.server.URLs, TokenID: simcluster.TokenID, Secret: api.Secret(secret), CAPEM: w.server.CAPEM,
 	}, nil)
@@ -242,6 +247,7 @@ without_approval:
   - classes: [guest-stop]
     on: {vmids: [100-299]}
 `)
+
 	w.token, w.scriptToken = string(writfile.NewNonce()), string(writfile.NewNonce())
 	var config strings.Builder
 	// Otherwise the process that the demo kills would obey the user's variables, which may name a real ledger or host.
@@ -270,6 +276,7 @@ host:
 		fmt.Fprintf(&config, "      %s: %s\n", node, url)
 	}
 	config.WriteString("serve:\n  proxmox_listen: 127.0.0.1:0\n") // at the end: the playground adds to it
+
 	// The token is alice's, so that a keep in the shell is her own, and she can click Remove again at once.
 	tokens := fmt.Sprintf("tokens:\n  - {name: alice, owner: alice, sha256: %s, created: %s, scopes: [%s]}\n",
 		op.DigestOf([]byte(w.token)), w.show.now().UTC().Format(time.RFC3339), "submit, read, void, request, resolve, backup")
@@ -292,6 +299,7 @@ func (w *world) startService(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	// The port must be known first, so that task logs can link to the page.
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", c.Listen)
 	if err != nil {
@@ -300,11 +308,13 @@ func (w *world) startService(ctx context.Context) error {
 	host, port, _ := net.SplitHostPort(listener.Addr().String()) // a TCP address has both
 	w.page = "http://" + net.JoinHostPort("localhost", port)
 	c.Serve.URL = w.page
+
 	s, err := service.Start(ctx, service.Options{Config: c, Listener: listener, Log: slog.New(slog.DiscardHandler), Version: w.Version})
 	if err != nil {
 		_ = listener.Close() // the service may have closed it
 		return err
 	}
+
 	w.service = s
 	w.base = s.URL
 	if net.ParseIP(host).IsUnspecified() {

@@ -39,6 +39,7 @@ func Start(listen string, cfg esdbserver.Config, access config.EventAccess) (*Se
 			return nil, err
 		}
 	}
+
 	server, err := esdbserver.New(cfg)
 	if err != nil {
 		return nil, err
@@ -48,6 +49,7 @@ func Start(listen string, cfg esdbserver.Config, access config.EventAccess) (*Se
 		return nil, fmt.Errorf("serve events: %w", err)
 	}
 	l = route.LimitListener(l, maxConnections)
+
 	failed := make(chan error, 1)
 	s := &Server{Addr: l.Addr().String(), Failed: failed, server: server, Ended: make(chan struct{})}
 	s.URL = fmt.Sprintf("esdb://%s?tls=%t", s.Addr, cfg.TLS != nil)

@@ -70,10 +70,12 @@ func (s *Store) follow(ctx context.Context, at eventstore.Position, filter event
 		return err
 	}
 	defer s.leave(t)
+
 	for {
 		s.mu.Lock()
 		now := *t
 		s.mu.Unlock()
+
 		for e, err := range s.eventsAfter(ctx, at, &now) {
 			if err := cmp.Or(err, ctx.Err()); err != nil {
 				return err
@@ -87,6 +89,7 @@ func (s *Store) follow(ctx context.Context, at eventstore.Position, filter event
 				return nil
 			}
 		}
+
 		if now.err != nil {
 			return now.err
 		}

@@ -44,6 +44,7 @@ func CheckOnlyRootWrites(paths ...string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
+
 	for _, named := range paths {
 		path, err := filepath.Abs(named)
 		if err != nil {
@@ -58,6 +59,7 @@ func CheckOnlyRootWrites(paths ...string) error {
 			if !ok {
 				continue
 			}
+
 			mode := info.Mode()
 			worldWritable := mode&0o002 != 0
 			groupWritable := mode&0o020 != 0 && s.Gid != 0
@@ -91,11 +93,13 @@ func GiveToOwnerOf(folder string, made ...string) error {
 	if !ok || os.Geteuid() != 0 {
 		return nil
 	}
+
 	root, err := os.OpenRoot(folder) // doesn't follow links out of the folder
 	if err != nil {
 		return Error("open", folder, err)
 	}
 	defer root.Close()
+
 	for _, name := range made {
 		err := fs.WalkDir(root.FS(), name, func(path string, _ fs.DirEntry, err error) error {
 			if err == nil {

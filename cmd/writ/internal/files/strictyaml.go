@@ -66,6 +66,7 @@ func ReadYAML(path string, out any) (*YAMLFile, error) {
 		return nil, Error("read", path, err)
 	}
 	defer f.Close()
+
 	data, err := io.ReadAll(io.LimitReader(f, MaxYAMLBytes+1))
 	if errors.Is(err, syscall.EISDIR) {
 		return nil, &YAMLError{Path: path, Why: "is a folder", Hint: "name the file in it"}
@@ -73,6 +74,7 @@ func ReadYAML(path string, out any) (*YAMLFile, error) {
 	if err != nil {
 		return nil, err // it names the file
 	}
+
 	text, err := textfile.DecodePlain(data)
 	if encoding, ok := errors.AsType[*textfile.EncodingError](err); ok {
 		return nil, &YAMLError{Path: path, Line: encoding.Line, Why: encoding.Why(), Hint: "save it as UTF-8"}
@@ -80,6 +82,7 @@ func ReadYAML(path string, out any) (*YAMLFile, error) {
 	if err != nil {
 		return nil, &YAMLError{Path: path, Why: err.Error()}
 	}
+
 	y, err := ParseYAML(path, text, out)
 	if err != nil {
 		return nil, err
@@ -147,6 +150,7 @@ func (y *YAMLFile) syntaxError(err error) error {
 	if one == nil && !errors.As(err, &one) {
 		return &YAMLError{Path: y.Path, Why: err.Error()}
 	}
+
 	why := strings.TrimPrefix(one.Message, "yaml: ")
 	switch {
 	case strings.HasPrefix(why, "no documents"):
@@ -154,6 +158,7 @@ func (y *YAMLFile) syntaxError(err error) error {
 	case strings.Contains(why, "found multiple"):
 		return &YAMLError{Path: y.Path, Why: "holds more than one document", Hint: "remove the line with ---"}
 	}
+
 	e := &YAMLError{Path: y.Path, Line: one.Mark.Line, Why: why}
 	switch line := y.line(one.Mark.Line); {
 	case strings.Contains(indentOf(line), "\t"):

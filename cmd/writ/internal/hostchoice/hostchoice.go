@@ -92,6 +92,7 @@ func Confirm(ctx context.Context, c *console.Console, url, expected string, show
 		}
 		return shown.Fingerprint, nil
 	}
+
 	if shown.Trusted {
 		c.Say("The host at %s shows a certificate that this machine trusts.", url)
 		return "", nil
@@ -99,6 +100,7 @@ func Confirm(ctx context.Context, c *console.Console, url, expected string, show
 	if IsThisNode(shown) {
 		return shown.Fingerprint, nil
 	}
+
 	c.Say("The host at %s shows this certificate:\n\n  %s\n  SHA-256\n  %s\n\nCompare it on the node itself:\n\n"+
 		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n"+
 		"  (or pveproxy-ssl.pem, if that file is there)\n",

@@ -65,11 +65,13 @@ func PlanMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 	if err != nil {
 		return nil, fmt.Errorf("ask %s for the cluster's nodes: %w", url, err)
 	}
+
 	m := &Move{conf: c, url: url, shown: shown}
 	if m.config, err = yamledit.Read(c.Source); err != nil {
 		return nil, err
 	}
-	nodes := make(map[string]string) // without those that have left the cluster, as a lost one may have
+
+	nodes := make(map[string]string) // omits nodes that have left the cluster, which a lost node may have done
 	for _, n := range members {
 		address := p.Nodes[n.Name]
 		wasThisMachine := address == p.URL && IsLoopbackURL(address)
@@ -89,6 +91,7 @@ func PlanMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 			nodes[n.Name] = address
 		}
 	}
+
 	if url != p.URL {
 		m.config.Set(yamledit.Word(url), "host", "proxmox", "url")
 	}
@@ -100,6 +103,7 @@ func PlanMove(ctx context.Context, c *config.Config, url string, shown *api.Cert
 		}
 		m.config.Set(strings.Join(lines, "\n"), "host", "proxmox", "nodes")
 	}
+
 	if len(p.Fingerprints) > 0 && shown != nil && !IsPinned(p, shown) {
 		m.config.Set(yamledit.List(append(p.Fingerprints, shown.Fingerprint)), "host", "proxmox", "fingerprints")
 	}

@@ -27,6 +27,7 @@ func Follow(ctx context.Context, con *console.Console, c *config.Config, record 
 	if p.FollowsRenewals() {
 		return trustfiles.WriteRecord(p.TrustFile, record)
 	}
+
 	d, err := yamledit.Read(c.Source)
 	if err != nil {
 		return err
@@ -43,6 +44,7 @@ func Follow(ctx context.Context, con *console.Console, c *config.Config, record 
 	if d.Err != nil {
 		return d.Err
 	}
+
 	if os.Getenv(FingerprintsVariable) != "" {
 		return fmt.Errorf("%s pins the certificates: change or remove that variable, and restart the service", FingerprintsVariable)
 	}
@@ -53,6 +55,7 @@ func Follow(ctx context.Context, con *console.Console, c *config.Config, record 
 	if err := con.ConfirmOrExit(ctx, yes, "\nChange it?", "Nothing was changed."); err != nil {
 		return err
 	}
+
 	if err := trustfiles.WriteRecord(TrustPath(c), record); err != nil { // first, because the service follows the configuration at once
 		return err
 	}

@@ -26,6 +26,7 @@ func CheckChains(ctx context.Context, l *Ledger) (Chains, error) {
 		if first.Revision > 0 {
 			continue
 		}
+
 		c.Streams++
 		check := CheckChain(l.LedgerID(), first.Stream)
 		for e, err := range l.ReadStream(ctx, first.Stream, 0) {
@@ -35,6 +36,7 @@ func CheckChains(ctx context.Context, l *Ledger) (Chains, error) {
 			if err == nil {
 				continue
 			}
+
 			if ctx.Err() != nil {
 				return c, ctx.Err()
 			}

@@ -33,6 +33,7 @@ func Move(
 		Chain: func(s eventstore.StreamID) func(eventstore.Recorded) error { return CheckChain(source.LedgerID(), s) },
 		Leave: []eventstore.StreamID{op.StoreStream}, Progress: progress,
 	}
+
 	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "store-copy"}
 	if _, err := leader.ReadProvenance(ctx, source); err == nil {
 		// The service that leads notices the loss, and then finds the store closed.
@@ -42,16 +43,19 @@ func Move(
 	} else if closed := new(leader.ClosedError); !errors.As(err, &closed) || closed.To != target.StoreName {
 		return eventstore.CopyReport{}, err
 	}
+
 	first, err := eventstore.Copy(ctx, source, target, o)
 	if err != nil {
 		return first, err
 	}
+
 	if _, err := leader.ReadProvenance(ctx, source); err == nil {
 		closing := op.StoreClosed{At: clock.System{}.Now(), By: console.UserName(), To: target.StoreName}
 		if err := leader.CloseStore(ctx, source, closing); err != nil {
 			return first, err
 		}
 	}
+
 	// The first service over the target leads at once, because store-copy resigns here. No service over the source can act
 	// beside it:
 	//   - Vacate takes over again, after the store is closed. That also supersedes a standby that took over during the copy.
@@ -63,6 +67,7 @@ func Move(
 	if err := leader.Vacate(ctx, source, who, clock.System{}); err != nil {
 		return first, err
 	}
+
 	if err := notice.Continue(ctx, source, target, clock.System{}); err != nil {
 		return first, err
 	}

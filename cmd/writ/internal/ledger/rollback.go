@@ -42,6 +42,7 @@ func CompareWithHost(
 	if err != nil {
 		return c, err
 	}
+
 	all, err := host.AllGuests(ctx)
 	if err != nil {
 		return c, err
@@ -55,6 +56,7 @@ func CompareWithHost(
 			visit(p.Guest, read)
 		}
 	}
+
 	return restore.Compare(ctx, l, host.Entries(), guests, lost)
 }
 
@@ -69,11 +71,13 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 	if err := journal.RecordFork(ctx, l, journal.Forked{History: accepted.Audience, At: accepted.At}); err != nil {
 		return "", err
 	}
+
 	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: "accept-rollback"}
 	store := feature.NewStore(l, who, clock.System{}.Now, func(*feature.Feature) {})
 	if err := since.Record(ctx, store, clock.System{}, who); err != nil {
 		return "", err
 	}
+
 	if since.Policy != nil { // once the file's policy is on record, no instance starts with an older file
 		file, err := config.ReadPolicy(c.Policy.Path)
 		if err != nil {
@@ -84,6 +88,7 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 			return "", err
 		}
 	}
+
 	return c.Agent + "/" + accepted.Audience, files.SameOwner(c.Store.HighWater, func() error {
 		return leader.AcceptRollback(ctx, l, highwater.At(c.Store.HighWater), c.Agent, accepted)
 	})
@@ -95,6 +100,7 @@ func RevokeTokensOfRemoved(ctx context.Context, l *Ledger, c *config.Config, sin
 	if c.TokensFile == "" || !slices.ContainsFunc(since.Retired, func(k gate.RetiredKey) bool { return k.PersonLeft }) {
 		return nil
 	}
+
 	var policies gate.History
 	for e, err := range l.ReadStream(ctx, gate.PolicyStream, 0) {
 		var loaded gate.Loaded
@@ -106,6 +112,7 @@ func RevokeTokensOfRemoved(ctx context.Context, l *Ledger, c *config.Config, sin
 		}
 		policies = append(policies, loaded)
 	}
+
 	removed := append(policies, gate.Loaded{At: now, Policy: config.PolicyOrNil(c.Policy.Path).Document()}).Removals()
 	hasEnded := func(t config.TokenEntry) bool { return removed.End(cmp.Or(t.Owner, t.Name), t.Created) }
 	if file, err := config.ReadTokens(c.TokensFile); err != nil || !slices.ContainsFunc(file.Tokens, hasEnded) {

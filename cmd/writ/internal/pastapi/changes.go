@@ -27,6 +27,7 @@ func (l *Ledger) AddChanges(ctx context.Context, write func(context.Context, io.
 		if !until.IsZero() && e.At.After(until) {
 			return nil
 		}
+
 		if next := e.At.UTC().Format(time.DateOnly); next > day {
 			if err := out.Flush(); err != nil {
 				return err
@@ -38,10 +39,12 @@ func (l *Ledger) AddChanges(ctx context.Context, write func(context.Context, io.
 			day = next
 			out.Reset(file)
 		}
+
 		_, err = fmt.Fprintf(out, "%s\n", line)
 		return err
 	})
 	defer file.Close()
+
 	if errors.Is(err, audit.ErrChangesAltered) {
 		return found, fmt.Errorf("%w: %w. To list all findings, run writ audit verify", ErrUnsound, err)
 	}

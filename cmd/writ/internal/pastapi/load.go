@@ -133,10 +133,12 @@ func (l *loader) finish() error {
 	case len(l.store.events) == 0:
 		return fmt.Errorf("nothing was on record yet: the ledger begins at %s", l.next.Format(time.RFC3339))
 	}
+
 	l.LastEvent = l.Time
 	if l.wanted.Time.IsZero() {
 		return nil
 	}
+
 	l.Time = l.wanted.Time
 	if l.alike != 0 {
 		l.Warnings = append(l.Warnings, l.aboutAlike())

@@ -55,6 +55,7 @@ func Load(
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; set $TMPDIR to use another folder for temporary files", err)
 	}
+
 	s := &store{id: src.LedgerID(), streams: make(map[eventstore.StreamID]*stream)}
 	l := &Ledger{IsEnd: true, dir: dir, store: s, newMeter: newMeter}
 	ctx, cancel := context.WithCancel(ctx)
@@ -67,6 +68,7 @@ func Load(
 		_ = s.file.Close()
 		_ = os.RemoveAll(dir)
 	}
+
 	if s.file, err = os.CreateTemp(dir, "events"); err == nil {
 		_ = os.Remove(s.file.Name()) // it holds writs, so not even a kill should leave it behind; this fails on Windows
 		s.writer = bufio.NewWriterSize(s.file, 1<<20)

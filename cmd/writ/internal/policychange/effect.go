@@ -50,12 +50,14 @@ func (c *Change) Effect(ctx context.Context, now time.Time) Effect {
 	if c.inForce == nil {
 		before = file.Document
 	}
+
 	if c.isDraft && !before.SameAs(file.Document) {
 		e.edits = gate.Diff(before, file.Document)
 	}
 	if c.opts.Diff && c.Draft.Changed() {
 		e.lines = c.Difference()
 	}
+
 	if c.replaces && c.aside != "" {
 		e.MovedTo = c.aside
 		note := fmt.Sprintf("%s is not the policy in force. It moves to %s, and its edits are not loaded.", c.Path, c.aside)
@@ -64,6 +66,7 @@ func (c *Change) Effect(ctx context.Context, now time.Time) Effect {
 		}
 		e.notes = append(e.notes, note)
 	}
+
 	if before.SameAs(after) {
 		return e
 	}
@@ -77,6 +80,7 @@ func (c *Change) Effect(ctx context.Context, now time.Time) Effect {
 	if c.shared {
 		e.notes = append(e.notes, "If other instances share the ledger, copy "+c.Path+" to them afterwards.")
 	}
+
 	enrolled, joined := withoutInvited(after)
 	policy, invalid := gate.Compile(enrolled, c.inForce.Serial()+1)
 	if invalid != nil || isFirst { // Write rejects an invalid policy
@@ -139,11 +143,13 @@ func (c *Change) findEndedOrders(ctx context.Context, e *Effect, after *gate.Pol
 	if err := c.service.Get(ctx, "/v1/standing", &list); err != nil {
 		return err
 	}
+
 	for _, o := range list.StandingOrders {
 		state := standing.State(o.State)
 		if state == standing.StateVoid || state == standing.StateExpired {
 			continue
 		}
+
 		if err := c.service.Get(ctx, "/v1/standing/"+o.Nonce, &o); err != nil {
 			return err
 		}
@@ -151,6 +157,7 @@ func (c *Change) findEndedOrders(ctx context.Context, e *Effect, after *gate.Pol
 		if err != nil {
 			return err
 		}
+
 		change := gate.ChangeOfStandingOrder(now, c.inForce, after, signed)
 		switch {
 		case change == nil:
@@ -173,6 +180,7 @@ func (e Effect) Print(to io.Writer) {
 			fmt.Fprintf(w, "\n%s\n\n  %s\n", title, strings.Join(lines, "\n  "))
 		}
 	}
+
 	list(e.path+" has other edits that are not in force:", e.edits)
 	list("This will be changed in the policy:", slices.DeleteFunc(slices.Clone(e.Changes), func(change string) bool {
 		return slices.Contains(e.Weaker, change) || slices.Contains(e.edits, change)
@@ -181,11 +189,13 @@ func (e Effect) Print(to io.Writer) {
 	if e.lines != "" {
 		fmt.Fprintf(w, "\nThis will be changed in %s:\n%s\n", e.path, e.lines)
 	}
+
 	list("This affects open requests:", e.Requests)
 	list("These standing orders will end. Their programs need new ones:", e.StandingOrders)
 	if e.unread != nil {
 		fmt.Fprintf(w, "\nThis can affect open requests, even approved ones, and standing orders. They can't be read: %v\n", e.unread)
 	}
+
 	for _, note := range e.notes {
 		fmt.Fprintf(w, "\n%s\n", note)
 	}

@@ -28,10 +28,12 @@ func (c *Change) findAffectedRequests(ctx context.Context, e *Effect, open []req
 	} else if preview == nil {
 		return errors.New(failed.Error)
 	}
+
 	effects := make(map[op.Nonce]request.StatusChange)
 	for _, change := range preview.Orders {
 		effects[change.After.Nonce] = change
 	}
+
 	for _, r := range open {
 		change := effects[op.Nonce(r.Nonce)]
 		if strands(change) {
@@ -63,6 +65,7 @@ func describeChange(c request.StatusChange) (effects []string) {
 	case c.Unchecked:
 		effects = append(effects, "its target can't be read, so its role may no longer cover it")
 	}
+
 	for _, person := range was.ApprovedBy {
 		if !slices.Contains(is.ApprovedBy, person) {
 			effects = append(effects, fmt.Sprintf("the approval of %s no longer counts", person))
@@ -71,6 +74,7 @@ func describeChange(c request.StatusChange) (effects []string) {
 	if is.Needed > was.Needed && !was.Blocked {
 		effects = append(effects, fmt.Sprintf("it needs %s instead of %d", console.Count(is.Needed, "approval", "approvals"), was.Needed))
 	}
+
 	if is.RunsAt.After(was.RunsAt) {
 		effects = append(effects, "its day moves to "+console.Time(is.RunsAt))
 	}
@@ -84,6 +88,7 @@ func describeChange(c request.StatusChange) (effects []string) {
 	if was.ProtectBackup && !is.ProtectBackup {
 		effects = append(effects, "its backup will no longer be protected")
 	}
+
 	switch lacked, lacks := was.WaitsFor == request.NeedApproval, is.WaitsFor == request.NeedApproval; {
 	case lacks && !lacked:
 		effects = append(effects, is.Why)

@@ -30,6 +30,7 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 		if err != nil {
 			return nil, fmt.Errorf("write the newer policy to %s: %w. Make its folder writable, and run this command again", path, err)
 		}
+
 		changes := gate.Diff(cmp.Or(file, c.inForce).Document(), c.Document())
 		warnings = []string{path + " now has the newer policy:\n  " + strings.Join(changes, "\n  ")}
 		if len(revoked) > 0 {
@@ -40,9 +41,11 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 		}
 		return warnings, nil
 	}
+
 	if len(since.Retired) == 0 && since.Policy == nil {
 		return nil, nil
 	}
+
 	c, err := Against(path, nil, Options{Retires: true})
 	if err != nil {
 		return nil, err
@@ -52,6 +55,7 @@ func RestoreVetoes(path string, since restore.Comparison, now time.Time) (warnin
 		return nil, fmt.Errorf("%w. Remove these retired keys from %s yourself, and run this command again: %s",
 			err, path, strings.Join(names, ", "))
 	}
+
 	// The next start doesn't know the lost policy, and must still come to the same decision.
 	if lost := since.Policy; lost != nil {
 		newest := lost.Known[len(lost.Known)-1]

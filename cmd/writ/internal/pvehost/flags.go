@@ -95,6 +95,7 @@ func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 		}
 		return Open(c, nil)
 	}
+
 	secret, err := files.ReadToken(f.tokenSecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("--token-secret-file: %w", err)
@@ -103,6 +104,7 @@ func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--ca-file: %w", err)
 	}
+
 	host, err := proxmox.New(proxmox.Config{
 		BaseURL:      f.url,
 		TokenID:      f.tokenID,

@@ -85,12 +85,14 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints, TLSAt: trustfiles.New(c).TLSAt,
 		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch), Dial: localenv.Dial,
 	}
+
 	var bad []*FileError
 	var err error
 	if conf.CAPEM, err = files.ReadCertificates(p.CAFile); err != nil {
 		bad = append(bad, fileError(CAFileKey, err,
 			"copy /etc/pve/pve-root-ca.pem from any node there; or take ca_file out if the system knows the node's authority"))
 	}
+
 	for _, s := range []struct {
 		key, path string
 		given     config.Secret
@@ -108,6 +110,7 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 		if s.path == "" {
 			continue
 		}
+
 		readFile := files.ReadSecret
 		if s.key == TokenFileKey {
 			readFile = files.ReadToken
@@ -218,6 +221,7 @@ func Remedy(err error) string {
 	broke, asked := errors.AsType[*api.RequestError](err)
 	_, connecting := errors.AsType[*api.ConnectError](err)
 	untrusted, refused := errors.AsType[*hosttrust.UntrustedError](err)
+
 	switch {
 	case refused && untrusted.Follows:
 		return "run " + untrusted.Command + ", and compare the certificate that it shows with the node's own: pvenode cert info"

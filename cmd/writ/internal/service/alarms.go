@@ -88,11 +88,13 @@ func (a *alarms) record(ctx context.Context, store eventstore.Store) {
 		Name: notice.AlarmStream, Correlation: a.agent, Newest: 1,
 		Fold: func(nothing, op.Record) (nothing, error) { return nothing{}, nil },
 	})
+
 	for {
 		a.mu.Lock()
 		waiting := a.waiting
 		a.waiting = nil
 		a.mu.Unlock()
+
 		for _, alarm := range waiting {
 			for {
 				_, err := j.Update(ctx, func(nothing) (journal.Event, error) { return alarm, nil })
@@ -104,6 +106,7 @@ func (a *alarms) record(ctx context.Context, store eventstore.Store) {
 				}
 			}
 		}
+
 		select {
 		case <-a.raised:
 		case <-ctx.Done():

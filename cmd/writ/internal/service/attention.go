@@ -41,6 +41,7 @@ func (l look) sources() []attention.Source {
 		Disk: func(context.Context) error { return s.checkDiskSpace() },
 		Mark: func(context.Context) error { return s.Engine.MarkUnsaved() },
 	}
+
 	return append(readiness.Sources(), []attention.Source{
 		{About: "whether operations can start", Read: l.instance},
 		{About: "the cluster's nodes and writ's rights", Read: l.checkup, NeedsHost: true},

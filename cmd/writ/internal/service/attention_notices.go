@@ -44,6 +44,7 @@ func (a *attentionWatch) start(_ context.Context, w *workers) error {
 func (a *attentionWatch) update(ctx context.Context, now time.Time) {
 	a.looking.Lock()
 	defer a.looking.Unlock()
+
 	var due []notice.Notice
 	led := a.service.Engine.Leadership().Leads
 	for _, o := range a.tracker.Update(look{service: a.service, now: now}.collect(ctx), now) {
@@ -59,6 +60,7 @@ func (a *attentionWatch) update(ctx context.Context, now time.Time) {
 	if a.sender != nil {
 		a.sender.ClearUnrecorded(ctx, now)
 	}
+
 	if a.service.Engine.Leadership().Leads {
 		ctx, cancel := context.WithTimeout(ctx, attentionEvery)
 		defer cancel()

@@ -119,6 +119,7 @@ func (l look) unfinishedOrders(ctx context.Context, open []request.Request) (all
 			all, listed[r.Nonce] = append(all, attention.Order{Status: *r.Status, AskedBy: r.AskedBy}), true
 		}
 	}
+
 	inFlight, err := s.views.opsInFlight.List(ctx)
 	var others []op.Nonce
 	for _, item := range inFlight {
@@ -126,6 +127,7 @@ func (l look) unfinishedOrders(ctx context.Context, open []request.Request) (all
 			others = append(others, item.Nonce)
 		}
 	}
+
 	if err == nil && s.opts.Config.Serve.ProxmoxListen != "" {
 		var calls []*client.Order
 		calls, err = s.openCalls(ctx, l.now)
@@ -133,6 +135,7 @@ func (l look) unfinishedOrders(ctx context.Context, open []request.Request) (all
 			others = append(others, call.Nonce)
 		}
 	}
+
 	for _, n := range others {
 		status, unread := s.Desk.Status(ctx, request.Caller{Name: "status", ReadsAll: true}, n)
 		err = cmp.Or(err, unread)

@@ -28,6 +28,7 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 	if unreadable != nil || err != nil {
 		return nil // other sources report both errors
 	}
+
 	var clients []attention.Client
 	hasOrder := make(map[string]bool)
 	for _, c := range file.Clients {
@@ -38,6 +39,7 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 			hasOrder[orders[i].Order.Client] = true
 		}
 	}
+
 	_, mayDestroy := checkup.ReachOf(policy.Document())[op.GuestDestroy]
 	for _, name := range slices.Sorted(maps.Keys(hasOrder)) {
 		why, remedy := s.Desk.CheckQuota(name), "Decide its requests, or raise that limit"
@@ -93,12 +95,14 @@ func (s *Service) checkToolCredentials(ctx context.Context) (all []attention.Ent
 	if len(tools) == 0 {
 		return nil
 	}
+
 	known := &access.Access{Users: make(map[string]access.User)}
 	unread := access.ReadUsers(ctx, s.Host.Cluster, known)
 	listsAll := sync.OnceValue(func() bool { // the host silently omits the users that writ may not audit
 		held, err := s.Host.Rights(ctx, "/access/groups")
 		return unread == nil && err == nil && held["Sys.Audit"]
 	})
+
 	for _, name := range slices.Sorted(maps.Keys(tools)) {
 		var accepted []string
 		for _, c := range tools[name] {
@@ -112,6 +116,7 @@ func (s *Service) checkToolCredentials(ctx context.Context) (all []attention.Ent
 					fmt.Sprintf("Correct that in Proxmox VE, or run: sudo writ gateway client remove %s --credential '%s'", name, c.Credential)))
 			}
 		}
+
 		// A tool without such an order may have another job, such as backups, and rightly lack the privilege.
 		if removes[name] && len(accepted) > 0 && !slices.ContainsFunc(accepted, func(id string) bool { return s.mayRemoveGuests(ctx, id) }) {
 			all = append(all, attention.OfBlockedTool(name, errors.New("it lacks the privilege VM.Allocate"), correctOrVoid))

@@ -28,17 +28,19 @@ func (p checkups) start(_ context.Context, w *workers) error {
 func (p checkups) checkUp(ctx context.Context) (r checkup.Result, _ error) {
 	s := p.service
 	c := checkup.Checkup{Conf: s.opts.Config, Host: s.Host, Trust: s.trust, Now: clock.System{}.Now}
-	if policy, err := s.policyInForce(ctx); err == nil { // otherwise that is an entry itself
+	if policy, err := s.policyInForce(ctx); err == nil { // an unreadable policy has its own entry
 		c.Classes = checkup.ReachOf(policy.Document())
 	}
 	if err := c.Run(ctx); err != nil {
 		return r, err
 	}
-	defer s.sweepLeftovers(ctx) // last, because their storages may hang
+
+	defer s.sweepLeftovers(ctx) // sweep last, because the leftovers' storages may hang
 	r.Entries = slices.Concat(c.Entries, s.checkToolCredentials(ctx))
 	if guests, _, _ := s.Desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true}); len(guests) == 0 {
 		return r, nil
 	}
+
 	uses, err := s.Host.StorageUses(ctx)
 	if err != nil {
 		r.Entries = append(r.Entries, attention.MeasuringStorages.Failed(err))

@@ -55,6 +55,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	s.features = p.openFeatures(ctx, who)
 	s.policies = engine.NewPolicyBook(s.features, who, clock.System{})
 	s.pastPolicies = engine.NewPolicyHistory(s.Store)
+
 	// Only the leader may put a policy in force, and only once this copy of the ledger is known to
 	// be valid.
 	onLead := func(ctx context.Context) error {
@@ -63,20 +64,24 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		}
 		return policyFile{s}.enforceAtTakeover(ctx)
 	}
+
 	pace := s.opts.Pace
 	if pace == (journal.Intervals{}) {
 		pace = journal.DefaultIntervals()
 	}
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
+
 	s.standingOrders = standing.NewBook(s.metrics.Store(s.features), clock.System{})
 	s.Host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
 		return status.New(s.views.of(status.View{})).FailedRemovals(ctx, s.Store, vmid)
 	}
+
 	store := s.metrics.Store(s.features)
 	var tracer engine.Tracer
 	if s.tracer != nil {
 		store, tracer = s.tracer.Store(store), s.tracer
 	}
+
 	var err error
 	s.Engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.Host),
@@ -98,6 +103,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	if err != nil {
 		return err
 	}
+
 	// Most instances become the leader at once. Wait for that, so that they are ready by the time they
 	// say that they are listening. A standby starts anyway, and logs why it isn't the leader.
 	waiting, cancel := context.WithTimeout(ctx, leadershipTimeout)

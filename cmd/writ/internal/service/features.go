@@ -27,6 +27,7 @@ func (p enginePart) openFeatures(ctx context.Context, who journal.Identity) even
 	}
 	original := p.originalFeatures(ctx)
 	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(original, name) })
+
 	switch newer := feature.CheckKnown(used); {
 	case newer != nil:
 		s.opts.Log.Warn("upgrade this instance", "err", newer)
@@ -38,6 +39,7 @@ func (p enginePart) openFeatures(ctx context.Context, who journal.Identity) even
 	default:
 		s.opts.Log.Info("older versions can't read all of this ledger: see docs/upgrade.md", "features", names)
 	}
+
 	return feature.NewStore(s.Store, who, clock.System{}.Now, func(f *feature.Feature) {
 		if slices.Contains(original, f.Name) {
 			return

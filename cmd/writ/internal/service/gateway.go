@@ -57,12 +57,14 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	if c.Serve.ProxmoxListen == "" || s.opts.SocketOnly {
 		return nil
 	}
+
 	seen := files.Stat(c.Serve.ProxmoxClientsFile)
 	named, err := c.ReadGatewayClients()
 	if err != nil {
 		return err
 	}
 	clients := &clientsFile{conf: c, log: s.opts.Log, seen: seen, clients: named.Callers()}
+
 	host, _, err := pvehost.Endpoint(c)
 	if err != nil {
 		return err
@@ -71,6 +73,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
+
 	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), localenv.Dial)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Transport: transport, Now: clock.System{}.Now,
@@ -81,12 +84,14 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
 		Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
 	})
+
 	listener, err := localenv.Listen(ctx, "tcp", c.Serve.ProxmoxListen)
 	if err != nil {
 		return fmt.Errorf("serve.proxmox_listen: %w", err)
 	}
 	g.recordChanges()
 	collectors{s}.enrollInChanges(ctx)
+
 	running, end := context.WithCancel(context.WithoutCancel(ctx))
 	g.end = end
 	g.server = gateway.NewServer(running, route.CountRequests(g.handler(running)), tlsConf, s.opts.Log)
@@ -94,6 +99,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	limited := route.LimitListener(listener, maxGatewayConnections)
 	limited.WriteTimeout = gateway.Stall
 	s.GatewayURL = scheme + "://" + listener.Addr().String()
+
 	w.run(func(context.Context) {
 		defer transport.Close()
 		if err := serveGateway(g.server, limited); !errors.Is(err, http.ErrServerClosed) {

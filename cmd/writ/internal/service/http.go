@@ -59,6 +59,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	if files.Missing(c.TokensFile) {
 		s.opts.Log.Warn("tokens_file does not exist, so it lets no caller in; writ token create creates it", "file", c.TokensFile)
 	}
+
 	metricSources{s}.register()
 	conf := h.apiConfig(tokens)
 	conf.Record.Origin.Version = "writ " + s.opts.Version
@@ -68,6 +69,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	if s.tracer != nil {
 		conf.Ops.ContinueTrace = tracing.ContinueFrom
 	}
+
 	if c.Serve.Web {
 		if conf.WebPage, err = webpage.Files(); err != nil {
 			return err
@@ -78,6 +80,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 		conf.Callers.SignIns = signin.NewBook(s.Store, clock.System{}, c.Instance)
 		conf.Callers.Passkeys = signin.NewPasskeys(s.Store, clock.System{}, c.Instance, s.Audience)
 	}
+
 	if c.TokensFile != "" {
 		conf.Callers.ReadTokens = h.readTokensAgain
 	}
@@ -87,6 +90,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	if c.TokensFile != "" {
 		w.every(tokensEvery, func(context.Context) { h.readTokensAgain() })
 	}
+
 	if s.opts.SocketOnly {
 		// Without the socket, people couldn't keep a guest, but the recycle bin would still destroy it.
 		if err := h.startSocket(ctx, w); err != nil {
@@ -94,6 +98,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 		}
 		return nil
 	}
+
 	listener := s.opts.Listener
 	if listener == nil {
 		if listener, err = localenv.Listen(ctx, "tcp", c.Listen); err != nil {
@@ -104,6 +109,7 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 			return fmt.Errorf("listen: %w", err)
 		}
 	}
+
 	tlsConf, scheme, err := c.TLS.Load(s.opts.Log)
 	if err == nil {
 		err = c.Clients.RequestCertificates(tlsConf)
@@ -116,10 +122,12 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy",
 			"listen", listener.Addr().String())
 	}
+
 	if err := h.startSocket(ctx, w); err != nil {
 		s.opts.Log.Warn("the socket can't be created, so commands on this machine need the service's URL and a token",
 			"file", c.SocketPath(), "err", err)
 	}
+
 	h.server = s.api.Server(tlsConf)
 	s.URL = scheme + "://" + listener.Addr().String()
 	w.run(func(context.Context) {
@@ -153,6 +161,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 	if s.Changes != nil {
 		changes = s.Changes
 	}
+
 	return httpapi.Config{
 		Engine: keepingEngine{s.promptEngine(), s.Desk, s.views.opsInFlight},
 		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Forks: s.forks, Queue: s.views.opsInFlight, QueueLag: s.views.of(&recoveryqueue.Queue{}).Lag,

@@ -29,6 +29,7 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 	s.Host.MovedBetween = func(ctx context.Context, vmid int, node, a, b string) (bool, error) {
 		return client.MovedBetween(ctx, store, clock.System{}, vmid, node, a, b)
 	}
+
 	if store.Embedded != nil {
 		// A ledger that no longer takes writes has to be reopened: stop, so that the service manager restarts the service.
 		w.run(func(ctx context.Context) {
@@ -39,6 +40,7 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 			}
 		})
 	}
+
 	if s.forks, err = journal.ReadForks(ctx, store); err != nil {
 		return err
 	}

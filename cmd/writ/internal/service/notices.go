@@ -31,6 +31,7 @@ const lastNoticesTimeout = 5 * time.Second
 func (n *notifier) start(_ context.Context, w *workers) error {
 	s := n.service
 	w.run(func(ctx context.Context) { s.alarms.record(ctx, s.Store) })
+
 	recipients, err := s.opts.Config.Recipients(clock.System{}.Now)
 	if err != nil || len(s.opts.Config.Notify) == 0 {
 		return err
@@ -39,6 +40,7 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
+
 	names := s.opts.Config.CollectorNames()
 	for _, r := range recipients {
 		names = append(names, r.Name)
@@ -51,6 +53,7 @@ func (n *notifier) start(_ context.Context, w *workers) error {
 		Tracker: &s.watch.tracker, MakeStep: s.feed().StepOf, Status: s.Desk.Status, Bin: s.Desk.UpdateAndListBin,
 	})
 	s.watch.sender, s.watch.delays = sender, observer
+
 	w.run(func(ctx context.Context) {
 		sends := func() bool { return s.Engine.Leadership().Leads || n.finishing.Load() }
 		eachTermOf(ctx, sends, func(ctx context.Context, leads bool) {

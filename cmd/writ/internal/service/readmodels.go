@@ -87,6 +87,7 @@ func UnfinishedOps(ctx context.Context, l *ledger.Ledger, views string) (unfinis
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, store.Close(), files.GiveToOwnerOf(views, ".")) }()
+
 	queue := new(recoveryqueue.Queue)
 	data, err := openView(ctx, store, queue.Name())
 	if err != nil {
@@ -96,6 +97,7 @@ func UnfinishedOps(ctx context.Context, l *ledger.Ledger, views string) (unfinis
 	if err := runner.Open(ctx); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- runner.Run(ctx) }()

@@ -37,8 +37,8 @@ func (r rollbackChecks) detection() leader.Detection {
 }
 
 // foreignAttempts returns the credentials of attempts that the host remembers and the ledger
-// doesn't know. It asks the host first: the ledger announced what the host returns before that, so
-// an up-to-date view contains it.
+// doesn't know. It asks the host first. The ledger announces each attempt before the host sees it, so
+// an up-to-date view then contains all of this ledger's attempts that the host has returned.
 func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	s := r.service
 	var listed []string
@@ -56,6 +56,7 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	if err != nil || len(at) == 0 {
 		return nil, err
 	}
+
 	dropKnown := func(view projections.ViewReader, _ eventstore.Cursor) error {
 		at = slices.DeleteFunc(at, func(c string) bool {
 			_, _, known, _ := attempts.New(view).By(ctx, c)
@@ -71,6 +72,7 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	if len(at) == 0 {
 		return nil, nil
 	}
+
 	// The alarm is permanent, so the ledger itself decides.
 	return ledger.UnknownAttempts(ctx, s.Store, func(func(string) bool) ([]string, error) { return at, nil })
 }

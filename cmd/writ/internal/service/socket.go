@@ -40,7 +40,8 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 	if conn, err := localenv.DialSocket(ctx, "unix", path); err == nil {
 		return nil, errors.Join(errors.New("another service listens there"), conn.Close())
 	}
-	// A new socket has the mode that the umask leaves. In a private folder, no client can connect before it has its own.
+
+	// The umask decides a new socket's mode. Create it in a private folder, so that no client can connect before the mode is set.
 	private, err := os.MkdirTemp(filepath.Dir(path), ".")
 	if err != nil {
 		return nil, err
@@ -51,6 +52,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 		return nil, fmt.Errorf("its path needs %d bytes, and sockets may have %d: move store.high_water to a shorter one",
 			longest, maxSocketPath)
 	}
+
 	listener, err := localenv.Listen(ctx, "unix", made)
 	if err != nil {
 		return nil, err

@@ -51,9 +51,11 @@ func (r *userConfig) check(ctx context.Context) error {
 	if s.Host.Mode() != access.ModeAttempt {
 		return nil // nothing is added to that file
 	}
+
 	now := clock.System{}.Now()
 	u, err := s.Host.Access.UserConfig(ctx)
 	s.reportTo(attention.MeasuringUsers)(err)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -65,6 +67,7 @@ func (r *userConfig) check(ctx context.Context) error {
 		r.readAt = now
 	}
 	r.last = u
+
 	switch {
 	case u.Bytes >= access.UserConfigStop:
 		return errors.New(pvehost.UserConfigSize(u) + ": " + pvehost.UserConfigRemedy(u))

@@ -70,6 +70,7 @@ Faults of volumes, selected by volume, such as "*vm-100-disk-0":
 			return err
 		},
 	}
+
 	fl := cmd.Flags()
 	fl.StringVar(&f.Listen, "listen", "127.0.0.1:0",
 		"address and port of the first node; port 0 picks a free port, or the one last used with --dir. "+

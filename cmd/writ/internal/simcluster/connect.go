@@ -143,6 +143,7 @@ func (r Ready) Text(w io.Writer) {
 			fmt.Fprintf(w, "  SHA-256 fingerprint of the certificate of %s:\n  %s\n", node, r.Fingerprints[node])
 		}
 	}
+
 	fmt.Fprintln(w)
 	const shown = 10
 	for i, g := range r.Guests {
@@ -152,6 +153,7 @@ func (r Ready) Text(w io.Writer) {
 		}
 		fmt.Fprintf(w, "  %-4s %d  %-10s on %s\n", g.Type, g.VMID, g.Name, g.Node)
 	}
+
 	fmt.Fprintf(w, `
 To let writ act on it:  writ init --pvesim %s
 As on a real host:      writ setup, with this url;

@@ -122,6 +122,7 @@ func describeExpectations(w io.Writer, x signedop.Expect) {
 			fmt.Fprintf(w, "    %-15s %s\n", name, value)
 		}
 	}
+
 	row("name", x.Name)
 	row("SMBIOS UUID", x.SMBIOSUUID)
 	row("generation id", x.VMGenID)
@@ -131,6 +132,7 @@ func describeExpectations(w io.Writer, x signedop.Expect) {
 	}
 	row("writ id", x.WritID)
 	row("config digest", x.Digest)
+
 	row("status", x.Status)
 	if r := x.Run; r != nil {
 		since := unixTime(r.Started)
@@ -142,6 +144,7 @@ func describeExpectations(w io.Writer, x signedop.Expect) {
 	if x.CTime != nil {
 		row("created", unixTime(*x.CTime))
 	}
+
 	row("MAC addresses", listOrNone(x.MACs))
 	row("volumes", listOrNone(x.Volumes))
 	describeSubject(row, x)
@@ -159,6 +162,7 @@ func describeSubject(row func(name, value string), x signedop.Expect) {
 			row(name+" time", unixTime(*v.CTime))
 		}
 	}
+
 	if x.Snapshot != nil {
 		row("snapshot of", unixTime(x.Snapshot.Time))
 	}

@@ -19,6 +19,7 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 		}
 		return c.Say(c.Headline, target), losses
 	}
+
 	about, says := d.Intent().About(), words(d)
 	headline = says.Replace(about.Headline)
 	if headline == "" {
@@ -33,6 +34,7 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 	if isTrue(d.Params.Start) {
 		headline += ", and start it afterwards"
 	}
+
 	for _, loss := range about.Losses {
 		if loss == "{volumes}" {
 			losses = append(losses, lostVolumes(d.Expect.Volumes)...)
@@ -48,6 +50,7 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 			losses = append(losses, param.Loss)
 		}
 	}
+
 	if len(losses) == 0 {
 		losses = []string{"nothing"}
 	}

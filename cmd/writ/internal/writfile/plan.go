@@ -49,6 +49,7 @@ func PlanList(w io.Writer, title string, items []op.PlanItem, none string) {
 	case none != "":
 		fmt.Fprintf(w, "\n  %s %s\n", title, none)
 	}
+
 	t := console.NewTable(w)
 	for _, i := range items {
 		var details []string
@@ -67,6 +68,7 @@ func PlanList(w io.Writer, title string, items []op.PlanItem, none string) {
 		if len(i.Users) > 0 {
 			details = append(details, "USED BY "+strings.Join(i.Users, ", "))
 		}
+
 		size := ""
 		switch {
 		case i.Size == nil:

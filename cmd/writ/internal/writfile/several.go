@@ -76,6 +76,7 @@ func (g *guestsFlag) Set(text string) error {
 		if !vmidForm.MatchString(from) || !vmidForm.MatchString(to) {
 			return fmt.Errorf("%q is not a VMID such as 105, or a range such as 110-115; VMIDs have no leading zeros", item)
 		}
+
 		first, _ := strconv.Atoi(from) // they match the form
 		last, _ := strconv.Atoi(to)
 		if last < first {
@@ -84,12 +85,14 @@ func (g *guestsFlag) Set(text string) error {
 		if last-first >= signedop.MaxBatch {
 			return fmt.Errorf("%s is not a range of at most %d guests", item, signedop.MaxBatch)
 		}
+
 		for vmid := first; vmid <= last; vmid++ {
 			if !slices.Contains(*g.all, vmid) {
 				*g.all = append(*g.all, vmid)
 			}
 		}
 	}
+
 	if len(*g.all) > signedop.MaxBatch {
 		return fmt.Errorf("%d guests, at most %d are allowed", len(*g.all), signedop.MaxBatch)
 	}

@@ -37,6 +37,7 @@ func setValue(text string, path Path, value string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	// Follow the path as far as it exists. key and entry are the last entry that has lines of its own.
 	var key, entry *yaml.Node
 	at, parent := root, root
@@ -56,9 +57,11 @@ func setValue(text string, path Path, value string) (string, error) {
 	if value == "" && len(rest) > 0 {
 		return text, nil
 	}
+
 	for i := len(rest) - 1; i >= 0; i-- {
 		value = Entry(rest[i], value)
 	}
+
 	before := plainValue(root)
 	lines := strings.Split(text, "\n")
 	inserts := len(rest) > 0 && at.Style&yaml.FlowStyle == 0 && len(at.Content) > 0
@@ -69,12 +72,14 @@ func setValue(text string, path Path, value string) (string, error) {
 	if replaces {
 		lines = replaceEntry(lines, key, entry, value)
 	}
+
 	if err := changeNode(parent, at, len(rest) > 0, value); err != nil {
 		return "", err
 	}
 	if reflect.DeepEqual(before, plainValue(root)) {
 		return text, nil
 	}
+
 	if !inserts && !replaces { // the value shares its lines with others
 		if entry == nil {
 			return "", errLayout
@@ -85,6 +90,7 @@ func setValue(text string, path Path, value string) (string, error) {
 		}
 		lines = replaceEntry(lines, key, &yaml.Node{}, strings.TrimSpace(string(whole)))
 	}
+
 	// The edited lines must say exactly what the edited tree says.
 	text = strings.Join(lines, "\n")
 	if after, err := parseNode(text); err != nil || !reflect.DeepEqual(plainValue(after), plainValue(root)) {
@@ -147,6 +153,7 @@ func changeNode(parent, n *yaml.Node, extend bool, value string) error {
 		parent.Content = slices.Delete(parent.Content, first, i+1)
 		return nil
 	}
+
 	given, err := parseNode(value)
 	switch {
 	case err != nil:

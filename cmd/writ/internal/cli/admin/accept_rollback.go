@@ -66,6 +66,7 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	if err != nil {
 		return err
 	}
+
 	log := slog.New(slog.DiscardHandler)
 	store, err := ledger.Open(ctx, c, log)
 	if err != nil {
@@ -76,17 +77,20 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	if err != nil {
 		return err
 	}
+
 	host, err := pvehost.Open(c, log)
 	if err != nil {
 		return err
 	}
 	defer host.Close()
+
 	a.Say("Comparing the ledger with Proxmox VE.")
 	since, err := ledger.CompareWithHost(ctx, store, host, nil)
 	if err != nil {
 		return fmt.Errorf("without the host's answer another copy may still be in use: %w",
 			pvehost.Flags{Config: f.config}.Explain(err))
 	}
+
 	done := acceptRollbackResult{Ledger: string(store.LedgerID()), Was: c.Agent + "/" + was.Audience, Attempts: since.Attempts}
 	fmt.Fprintf(a.Err, "Ledger %s, audience %s.\nThe host remembers %s that this copy doesn't know.\n"+
 		"All writs that were signed for this audience become void.\n",
@@ -98,11 +102,13 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	if err := a.ConfirmOrExit(ctx, f.yes, "Accept this copy as the valid one?", "Nothing was changed."); err != nil {
 		return err
 	}
+
 	warnings, err := policychange.RestoreVetoes(c.Policy.Path, since, a.Now())
 	if err != nil {
 		return err
 	}
 	console.PrintWarnings(a.Err, warnings)
+
 	if err := ledger.RevokeTokensOfRemoved(ctx, store, c, since, a.Now()); err != nil {
 		return err
 	}
@@ -112,6 +118,7 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	if done.Audience, err = ledger.AcceptRollback(ctx, store, c, f.reason, since); err != nil {
 		return err
 	}
+
 	return a.Show(done, func(w io.Writer) {
 		fmt.Fprintf(w, "This copy counts from now on. Its audience is %s.\nWrits that were signed for %s are void.\n\n"+
 			"Next: start the service, and sign again what is still wanted. "+

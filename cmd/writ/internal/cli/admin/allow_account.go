@@ -61,6 +61,7 @@ func (a *app) allowAccount(ctx context.Context, f allowFlags) error {
 	if f.passwordFile == "" {
 		return console.Usagef("--administrator-password-file is missing: name the file with the password of %s", f.administrator)
 	}
+
 	c, err := config.Load(f.config, os.Environ())
 	if err != nil {
 		return err
@@ -72,6 +73,7 @@ func (a *app) allowAccount(ctx context.Context, f allowFlags) error {
 	case account == "":
 		return fmt.Errorf("%s: store.eventstoredb.username is missing: name the account of the service", f.config)
 	}
+
 	log := service.NewLogger("warn", "text", a.Err)
 	own, err := ledger.DatabaseOptions(c.Store.EventStoreDB, log)
 	if err != nil {
@@ -83,11 +85,13 @@ func (a *app) allowAccount(ctx context.Context, f allowFlags) error {
 	}
 	admin := own
 	admin.Username, admin.Password = f.administrator, esdb.Secret(password)
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if err := esdb.Allow(ctx, admin, account, f.alone); err != nil {
 		return err
 	}
+
 	store, err := esdb.Open(ctx, own)
 	if err == nil {
 		defer func() { _ = store.Close() }() // it is only read
@@ -96,6 +100,7 @@ func (a *app) allowAccount(ctx context.Context, f allowFlags) error {
 	if err != nil {
 		return fmt.Errorf("the access list names %s, but it can't use the ledger yet: %w", account, err)
 	}
+
 	projections, err := store.HasProjections(ctx)
 	if err != nil {
 		return err

@@ -40,6 +40,7 @@ one, see writ store accept-rollback --help. writ backup saves the whole installa
 			if name != "" && !ledger.IsBackupName(name) {
 				return console.Usagef("%q is not the name of a backup: lower-case letters, digits, dots and dashes", name)
 			}
+
 			made, err := a.makeBackup(cmd.Context(), path, f, name)
 			if err != nil {
 				return err
@@ -50,6 +51,7 @@ one, see writ store accept-rollback --help. writ backup saves the whole installa
 			})
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().StringVar(&path, "config", "", "configuration file: back the ledger up without a service")
 	return cmd

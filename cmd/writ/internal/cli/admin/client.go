@@ -74,6 +74,7 @@ with the same credential.`,
 		Args: console.OneArg("the client's name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.addGatewayClient(cmd.Context(), f, args[0]) },
 	}
+
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	fl := cmd.Flags()
 	fl.StringVar(&f.credential, "credential", "",
@@ -116,6 +117,7 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	if err != nil {
 		return err
 	}
+
 	plan, err := a.planCleanup(ctx, c, f.cleanup, name)
 	if err != nil {
 		return err
@@ -124,6 +126,7 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	if err != nil {
 		return err
 	}
+
 	if plan != nil {
 		v.Effect = plan.effect
 		if v.Result, err = a.allowCleanup(ctx, plan); err != nil {
@@ -137,7 +140,8 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 				"To try again: writ gateway client add %s --credential '%s' %s", err, name, f.credential, flag)
 		}
 	}
-	// The token is only shown once, so also after an error.
+
+	// This is the only chance to show the token, so show it even after an error.
 	return errors.Join(a.Show(v, func(w io.Writer) { gatewayClientText(w, v) }), err)
 }
 
@@ -160,6 +164,7 @@ func (a *app) nameClient(
 		}
 		entry, own = config.NewGatewayToken(name, f.credential, string(secret), a.Now())
 	}
+
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
@@ -180,6 +185,7 @@ func (a *app) nameClient(
 	if err != nil {
 		return v, err
 	}
+
 	v = viewGatewayClient(entry)
 	v.File = f.out
 	if own != "" && f.out == "" {
@@ -279,6 +285,7 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 	if err != nil {
 		return err
 	}
+
 	isRemoved := func(g config.GatewayClient) bool {
 		return g.Name == name && (f.credential == "" || f.credential == g.Credential)
 	}
@@ -288,6 +295,7 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 			return cmp.Or(err, errors.New("the client keeps its name"))
 		}
 	}
+
 	removed := []string{}
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		file.Clients = slices.DeleteFunc(file.Clients, func(g config.GatewayClient) bool {
@@ -304,6 +312,7 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 	if err != nil {
 		return err
 	}
+
 	return a.Show(map[string]any{"removed": name, "credentials": removed}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: name removed\n", strings.Join(removed, ", "))
 	})

@@ -81,6 +81,7 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 	case !withUndo && !rotates && (!offers || !asks):
 		return nil, nil
 	}
+
 	terms := standingpreset.Terms{Client: client, PerDay: f.perDay}
 	if f.perDay < 1 || f.perDay > signedop.MaxLimitOps {
 		return nil, console.Usagef("--per-day: %d is not from 1 to %d", f.perDay, signedop.MaxLimitOps)
@@ -89,6 +90,7 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 	if err != nil {
 		return nil, err
 	}
+
 	change, err := policychange.Open(ctx, c, f.policy)
 	if err == nil && change.Service() == nil {
 		err = errors.New("a standing order needs the running service: start it, and run this command as root on its machine")
@@ -96,6 +98,7 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 	if err != nil && offers {
 		return nil, nil // naming a client needs no service
 	}
+
 	if offers {
 		withUndo, err = a.offerCleanup(ctx, &f, client, change.Document())
 	}
@@ -112,12 +115,14 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 		}
 		return a.agreeToCleanup(ctx, c, f, rotation, change)
 	}
+
 	if terms.Undo, err = text.ParseDuration(f.undo); err != nil {
 		return nil, console.Usagef("--undo: %q is neither a time, such as 14d, nor none", f.undo)
 	}
 	if err := terms.Check(change.Document()); err != nil {
 		return nil, console.Usagef("--undo: %v", err)
 	}
+
 	terms.Allow(change)
 	return a.agreeToCleanup(ctx, c, f, terms.Order(change.Document()), change)
 }
@@ -144,6 +149,7 @@ func (a *app) agreeToCleanup(
 	if err := change.Check(); err != nil {
 		return nil, err
 	}
+
 	service, err := apiclient.LocalAs(c, f.person)
 	if err != nil {
 		return nil, err
@@ -152,6 +158,7 @@ func (a *app) agreeToCleanup(
 	if p.signing, err = standingpreset.Prepare(ctx, service, terms, f.key, a.Now(), standingpreset.Lifetime); err != nil {
 		return nil, err
 	}
+
 	p.effect.Print(a.Err)
 	fmt.Fprintln(a.Err)
 	writfile.DescribeStanding(console.SafeWriter{W: a.Err}, p.signing.Order, a.Now())
@@ -160,6 +167,7 @@ func (a *app) agreeToCleanup(
 		showMatchingSnapshots(ctx, console.SafeWriter{W: a.Err}, c, terms.Only, f.perDay)
 	}
 	fmt.Fprintln(a.Err)
+
 	if change.Changed() {
 		if err := change.AgreeToDraft(ctx, a.Console, !f.yes); err != nil {
 			return nil, err

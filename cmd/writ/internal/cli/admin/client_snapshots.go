@@ -42,6 +42,7 @@ func showMatchingSnapshots(ctx context.Context, w io.Writer, c *config.Config, o
 	defer cancel()
 	fmt.Fprintf(w, "\nAnyone's snapshot named %s is covered, even if a person made it. Reading the guests' snapshots...\n",
 		strings.Join(only.Snapshots, " or "))
+
 	var guests []inventory.Placement
 	host, err := pvehost.OpenReader(c)
 	if err == nil {
@@ -52,6 +53,7 @@ func showMatchingSnapshots(ctx context.Context, w io.Writer, c *config.Config, o
 		fmt.Fprintf(w, "Warning: the existing snapshots can't be listed: %v\n", err)
 		return
 	}
+
 	snapshots, failures := make([][]inventory.Snapshot, len(guests)), make([]error, len(guests))
 	var reads errgroup.Group
 	reads.SetLimit(readers)
@@ -62,6 +64,7 @@ func showMatchingSnapshots(ctx context.Context, w io.Writer, c *config.Config, o
 		})
 	}
 	err = reads.Wait()
+
 	matches, rotated, unread := make(map[string][]int), make(map[int]bool), []int{}
 	for i, at := range guests {
 		if failures[i] != nil {
@@ -74,6 +77,7 @@ func showMatchingSnapshots(ctx context.Context, w io.Writer, c *config.Config, o
 			}
 		}
 	}
+
 	printSnapshots(w, matches)
 	if hourly := 24 * len(rotated); hourly > perDay {
 		fmt.Fprintf(w, "Warning: hourly snapshots of these guests take %d deletions a day, but the limit is %d. Consider --per-day %d.\n",
@@ -102,12 +106,14 @@ func printSnapshots(w io.Writer, guestsOf map[string][]int) {
 		fmt.Fprintln(w, "Found no snapshot with such a name.")
 		return
 	}
+
 	fmt.Fprintf(w, "%s:\n", console.Count(total, "existing snapshot matches", "existing snapshots match"))
 	for _, key := range slices.Sorted(maps.Keys(series)) {
 		names, guests := series[key], []int{}
 		for _, name := range names {
 			guests = append(guests, guestsOf[name]...)
 		}
+
 		what := names[0]
 		if len(names) > 1 {
 			what = fmt.Sprintf("%d from %s to %s,", len(guests), slices.Min(names), slices.Max(names))

@@ -47,6 +47,7 @@ func newPolicyCmd(a *app) *cobra.Command {
 		Use:   "policy",
 		Short: "Check policy files, and show who can destroy what",
 	}
+
 	cmd.AddCommand(newPolicyShowCmd(a), &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Check a policy file and show who may do what",
@@ -60,6 +61,7 @@ func newPolicyCmd(a *app) *cobra.Command {
 				}
 				args = []string{c.Policy.Path}
 			}
+
 			if err := console.OneArg("the policy file")(cmd, args); err != nil {
 				return err
 			}

@@ -62,6 +62,7 @@ TLS.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.eventstore(cmd.Context(), f) },
 	}
+
 	fl := cmd.Flags()
 	fl.StringVar(&f.store, "store", "", "folder with the ledger (required)")
 	fl.BoolVar(&f.create, "create", false, "make a new ledger in the folder, which must not exist yet or be empty")

@@ -42,6 +42,7 @@ func importedEvents(path string) iter.Seq2[eventstore.Recorded, error] {
 			return
 		}
 		defer f.Close()
+
 		lines := bufio.NewReaderSize(f, maxImportedLine)
 		for n := 1; ; n++ {
 			line, err := lines.ReadSlice('\n')
@@ -52,6 +53,7 @@ func importedEvents(path string) iter.Seq2[eventstore.Recorded, error] {
 				yield(eventstore.Recorded{}, fmt.Errorf("read %s: line %d: %w", path, n, err))
 				return
 			}
+
 			e, err := parseImported(line)
 			if err != nil {
 				err = fmt.Errorf("read %s: line %d: %v", path, n, err)

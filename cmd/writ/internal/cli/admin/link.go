@@ -28,6 +28,7 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	if err != nil {
 		return err
 	}
+
 	var link string
 	until := entry.Created.Truncate(time.Second).Add(route.LinkLifetime)
 	entry, err = c.AddLink(page, entry, func(made string) error {
@@ -37,6 +38,7 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	if err != nil {
 		return err
 	}
+
 	v := linkView{
 		Name:     entry.Name,
 		Scopes:   entry.Scopes,

@@ -60,6 +60,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 	if err != nil {
 		return err
 	}
+
 	// Further addresses of a recipient of mail are named NAME/ADDRESS.
 	named := func(t notifyTry, name string) bool { return t.name == name || strings.HasPrefix(t.name, name+"/") }
 	for _, name := range names {
@@ -70,6 +71,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 	if len(tests) == 0 {
 		return errors.New(path + " lists no recipients under notify")
 	}
+
 	results := []notifyTest{}
 	failed := false
 	stuck := stuckRecipients(cmd.Context(), c)
@@ -77,6 +79,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 		if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return named(t, name) }) {
 			continue
 		}
+
 		err := t.send(cmd.Context())
 		result := notifyTest{Name: t.name, OK: err == nil, Stuck: stuck[t.name]}
 		if err != nil {
@@ -84,6 +87,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 		}
 		results = append(results, result)
 	}
+
 	return a.ShowCheck(results, !failed, func(w io.Writer) { notifyTestText(w, results) })
 }
 

@@ -43,6 +43,7 @@ maker of the passkey can sign in their name.`,
 			return a.confirmPasskey(cmd.Context(), path, o, args[0], number)
 		},
 	}
+
 	config.RegisterFlag(cmd.Flags(), &path)
 	o.Register(cmd.Flags())
 	return cmd
@@ -56,6 +57,7 @@ func (a *app) confirmPasskey(ctx context.Context, path string, o policychange.Op
 	if o.Service, err = apiclient.Of(c).Open(); err != nil { // on the service's machine it needs no token
 		return err
 	}
+
 	change, err := policychange.Open(ctx, c, o)
 	if err != nil {
 		return err
@@ -64,10 +66,12 @@ func (a *app) confirmPasskey(ctx context.Context, path string, o policychange.Op
 	if err := change.AgreeToDraft(ctx, a.Console, true); err != nil {
 		return err
 	}
+
 	made, err := change.ConfirmPasskey(ctx, o.Service, person, number)
 	if err != nil {
 		return err
 	}
+
 	return a.Show(made, func(w io.Writer) {
 		if made.Roleless {
 			fmt.Fprintf(w, "The passkey %s of %s is in %s.\n", made.Fingerprint, person, c.Policy.Path)

@@ -97,6 +97,7 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 		Roles:    []roleSummary{},
 		Benign:   []gate.BenignRule{},
 	}
+
 	policy, err := config.CompilePolicy(path)
 	var one *files.YAMLError
 	var many *config.ProblemsError
@@ -119,6 +120,7 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 			s.Reload = policychange.EffectOfReload(ctx, c, a.Now())
 		}
 	}
+
 	return a.ShowCheck(s, s.OK, func(w io.Writer) {
 		s.text(console.SafeWriter{W: w}, err)
 		s.Reload.Print(w)
@@ -145,6 +147,7 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 			}
 			p.Keys = append(p.Keys, sum)
 		}
+
 		for _, role := range slices.Sorted(maps.Keys(doc.Roles)) {
 			if slices.Contains(doc.Roles[role].Holders, name) {
 				p.Roles = append(p.Roles, role)
@@ -152,6 +155,7 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 		}
 		s.People = append(s.People, p)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(doc.Roles)) {
 		r := doc.Roles[name]
 		s.Roles = append(s.Roles, roleSummary{
@@ -163,6 +167,7 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 			Allow:               append([]gate.Rule{}, r.Allow...),
 		})
 	}
+
 	s.Benign = append(s.Benign, doc.Benign...)
 	s.WithoutApproval = doc.WithoutApproval
 	for _, f := range feature.OfPolicy(doc) {
@@ -185,6 +190,7 @@ func (s policySummary) text(w io.Writer, err error) {
 			err, s.File, console.Count(len(s.Problems), "problem", "problems"))
 		return
 	}
+
 	t := console.NewTable(w)
 	fmt.Fprint(t, "PERSON\tKEY\tFORMAT\tSTATE\tROLES\n")
 	for _, p := range s.People {
@@ -201,6 +207,7 @@ func (s policySummary) text(w io.Writer, err error) {
 		}
 	}
 	_ = t.Flush() // to a buffer or a terminal
+
 	for _, p := range s.People {
 		for _, k := range p.Keys {
 			if len(k.Origins) > 0 {
@@ -208,6 +215,7 @@ func (s policySummary) text(w io.Writer, err error) {
 			}
 		}
 	}
+
 	for _, r := range s.Roles {
 		fmt.Fprintf(w, "\nROLE %s: %d of %s (%s)%s, %s of at most %s\n", r.Name, r.Quorum, console.Count(len(r.Holders), "person", "people"),
 			strings.Join(r.Holders, ", "), r.demands(), r.signs(), inWords(r.MaxLifetime))
@@ -217,6 +225,7 @@ func (s policySummary) text(w io.Writer, err error) {
 	s.powersText(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never writ's own guests)\n",
 		func(p gate.Statement) bool { return p.Role == "" && len(p.Who) == 0 })
 	s.atOnceText(w)
+
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s\n", warning)
 	}
@@ -227,6 +236,7 @@ func (s policySummary) text(w io.Writer, err error) {
 		}
 		fmt.Fprintf(w, "  - %s\n", f.What)
 	}
+
 	fmt.Fprint(w, "\nFor the standing orders in force, see writ policy show. For rights on the host itself, see writ doctor --bypass.\n")
 	fmt.Fprintf(w, "\n%s: no errors.\n", s.File)
 }

@@ -35,10 +35,12 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 			if vmid, err := strconv.Atoi(guest); err == nil && (vmid < op.MinVMID || vmid > op.MaxVMID) {
 				return console.Usagef("--guest: %d is not a VMID from %d to %d", vmid, op.MinVMID, op.MaxVMID)
 			}
+
 			c, err := f.Open()
 			if err != nil {
 				return err
 			}
+
 			query := url.Values{}
 			apiclient.FilterByGuest(query, guest)
 			if query.Has("guest") {
@@ -52,6 +54,7 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 				}
 				query = url.Values{"vmid": {strconv.Itoa(vmid)}}
 			}
+
 			var list httpapi.PowerList
 			if err := c.Get(cmd.Context(), "/v1/policy/powers?"+query.Encode(), &list); err != nil {
 				return err
@@ -59,6 +62,7 @@ destroy a guest comes first. For rights on the host itself, see writ doctor --by
 			return a.Show(list, func(w io.Writer) { powersText(console.SafeWriter{W: w}, list) })
 		},
 	}
+
 	cmd.Flags().StringVar(&guest, "guest", "", "only what can affect this guest, by VMID or name")
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd
@@ -95,6 +99,7 @@ func powersText(w io.Writer, list httpapi.PowerList) {
 	if list.VMID != 0 {
 		guests = fmt.Sprintf("guest %d", list.VMID)
 	}
+
 	for _, s := range list.Orders {
 		fmt.Fprintf(w, "Already ordered: %s of %s (%.8s), %s.\n",
 			s.Class, apiclient.TargetText(ops.TargetOf(s.Target), s.Name), s.Nonce, apiclient.StatusText(&s))
@@ -103,14 +108,16 @@ func powersText(w io.Writer, list httpapi.PowerList) {
 		}
 		fmt.Fprintln(w)
 	}
+
 	fmt.Fprintf(w, "Ways to destroy %s, the quickest first:\n", guests)
 	takes := "guest"
 	if len(list.Powers) == 0 || list.Powers[0].Takes != takes {
 		fmt.Fprintln(w, "  none")
 	}
+
 	titles, needs := map[string]string{"data": "Other ways to lose data:", "nothing": "Other powers:"}, map[string]string{}
 	for _, p := range list.Powers {
-		if len(p.Needs) > len(needs[p.Role]) { // a delegation's also has the lifetime
+		if len(p.Needs) > len(needs[p.Role]) { // a delegation's text is longer, because it includes the lifetime
 			needs[p.Role] = p.Needs
 		}
 		if p.Takes != takes {
@@ -121,6 +128,7 @@ func powersText(w io.Writer, list httpapi.PowerList) {
 			fmt.Fprintf(w, "  - %s\n", line)
 		}
 	}
+
 	fmt.Fprintln(w)
 	for _, role := range slices.Sorted(maps.Keys(needs)) {
 		fmt.Fprintf(w, "Role %s needs %s.\n", role, needs[role])

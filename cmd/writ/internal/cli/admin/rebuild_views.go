@@ -49,12 +49,14 @@ writ projections says what each one holds.`,
 			if args = slices.Compact(slices.Sorted(slices.Values(args))); len(args) == 0 {
 				args = service.ViewNames
 			}
+
 			if path == "" {
 				return a.requestRebuild(cmd.Context(), f, args, wait)
 			}
 			if wait {
 				return console.Usagef("--wait needs a running service, and can't be combined with --config")
 			}
+
 			c, err := config.Load(path, os.Environ())
 			if err != nil {
 				return err
@@ -67,6 +69,7 @@ writ projections says what each one holds.`,
 			})
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().StringVar(&path, "config", "", "configuration file of a stopped service: rebuild at its next start")
 	cmd.Flags().BoolVar(&wait, "wait", false, "show the progress until the views are rebuilt")

@@ -53,6 +53,7 @@ It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file t
 			return err
 		},
 	}
+
 	service.Register(cmd)
 	f.key.Register(cmd)
 	cmd.Flags().Var(writfile.VMIDsFlag(&f.kept), "kept", "also cover the kept guests with these `VMIDs`")
@@ -67,11 +68,13 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 			return err
 		}
 	}
+
 	now := a.Now() // before the old order is read, so that a keep in between isn't lifted
 	old, err := readRenewable(ctx, c, id)
 	if err != nil {
 		return err
 	}
+
 	kept := old.Kept
 	for _, vmid := range f.kept {
 		guest, err := readIdentity(ctx, c, vmid)
@@ -80,6 +83,7 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 		}
 		kept = append(slices.DeleteFunc(kept, func(g signedop.GuestIdentity) bool { return g.VMID == vmid }), guest)
 	}
+
 	signing, err := standingpreset.Prepare(ctx, c, old, f.key, now, old.ExpiresAt.Sub(old.NotBefore))
 	if err != nil {
 		return err
@@ -87,11 +91,13 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 	if len(kept) > 0 {
 		signing.Order.Kept, signing.Order.SignedAt = kept, signing.Order.NotBefore
 	}
+
 	writfile.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
 	powerchange.Plan{Sign: &signing.Order}.Show(ctx, a.Err, c, a.Now())
 	if err := a.Agree(ctx, f.yes, "\nRenew it?"); err != nil {
 		return err
 	}
+
 	result, err := signing.Put(ctx, a.Console)
 	if err != nil {
 		return err
@@ -121,6 +127,7 @@ func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none si
 	if err != nil {
 		return none, err
 	}
+
 	var s requests.StandingOrder
 	if err := c.Get(ctx, "/v1/standing/"+string(n), &s); err != nil {
 		return none, err
@@ -131,6 +138,7 @@ func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none si
 	case s.RenewedBy != "":
 		return none, fmt.Errorf("standing order %s has been renewed already, by %s", n.Short(), op.Nonce(s.RenewedBy).Short())
 	}
+
 	signed, err := signedop.ParseStandingOrder(s.Envelope)
 	if err != nil {
 		return none, err
@@ -139,6 +147,7 @@ func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none si
 		return none, fmt.Errorf("standing order %s has no undo, so a second one would add to its limit. "+
 			"Sign its terms again with writ sign --standing, and then void it", n.Short())
 	}
+
 	terms := signed.Unverified()
 	terms.Kept = slices.DeleteFunc(terms.Kept, func(g signedop.GuestIdentity) bool {
 		return !terms.IsRotation() || !slices.Contains(s.LiftsKeeps, g.VMID)

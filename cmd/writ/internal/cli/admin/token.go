@@ -108,6 +108,7 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
 		Args: console.OneArg("the caller's name"),
 		RunE: func(_ *cobra.Command, args []string) error { return a.createToken(f, args[0]) },
 	}
+
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	fl := cmd.Flags()
 	fl.StringSliceVar(&f.scopes, "scope", nil,
@@ -139,6 +140,7 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	if f.expires < 0 {
 		return console.Usagef("--expires: %s is in the past", f.expires)
 	}
+
 	c, err := config.LoadWithTokensFile(f.config)
 	if err != nil {
 		return err
@@ -146,6 +148,7 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	if err := files.CheckNew(f.out); err != nil {
 		return err
 	}
+
 	entry := config.TokenEntry{Name: name, Owner: f.owner, Created: a.Now().UTC()}
 	for _, s := range f.scopes {
 		entry.Scopes = append(entry.Scopes, route.Scope(s))
@@ -156,18 +159,21 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	if err := route.CheckScopes(entry.Scopes); err != nil && len(f.scopes) > 0 {
 		return console.Usagef("--scope: %v", err)
 	}
+
 	if f.web {
 		return a.createLink(f, c, entry)
 	}
+
 	secret := config.NewSecret()
 	entry.SHA256 = op.DigestOf([]byte(secret))
 	err = c.AddToken(entry, func() error {
-		// Before the service accepts it: a token that can't be saved must not work.
+		// Save the token before the service accepts it, because a token that can't be saved must not work.
 		return saveSecret(f.out, secret)
 	})
 	if err != nil {
 		return err
 	}
+
 	v := viewToken(entry, a.Now())
 	v.Warnings = ownerWarnings(c, entry.Owner)
 	v.File = f.out
@@ -284,6 +290,7 @@ run writ people revoke. Without any tokens, the service only accepts client cert
 			if err != nil {
 				return err
 			}
+
 			err = c.ChangeTokens(func(file *config.TokensFile) error {
 				i := slices.IndexFunc(file.Tokens, func(t config.TokenEntry) bool { return t.Name == args[0] })
 				if i < 0 {
@@ -295,11 +302,13 @@ run writ people revoke. Without any tokens, the service only accepts client cert
 			if err != nil {
 				return err
 			}
+
 			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) {
 				fmt.Fprintf(w, "revoked the token of %s\n", args[0])
 			})
 		},
 	}
+
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	return cmd
 }

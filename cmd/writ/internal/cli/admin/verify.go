@@ -50,6 +50,7 @@ func (a *app) verifyStore(ctx context.Context, path string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
+
 	if store.Embedded != nil {
 		if err := store.Embedded.Verify(ctx); err != nil {
 			return err
@@ -59,6 +60,7 @@ func (a *app) verifyStore(ctx context.Context, path string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	v := storeVerifyResult{
 		Ledger:  string(store.LedgerID()),
 		Events:  chains.Events,

@@ -69,6 +69,7 @@ func newAgentServer(service *apiclient.Client, version string) *mcp.Server {
 	m := mcp.NewServer(&mcp.Implementation{Name: "writ", Title: "writ for Proxmox VE", Version: version},
 		&mcp.ServerOptions{Instructions: instructions, Capabilities: &mcp.ServerCapabilities{}})
 	m.AddReceivingMiddleware(dropEmptyArguments)
+
 	reads, no := &mcp.ToolAnnotations{ReadOnlyHint: true}, false
 	asks := &mcp.ToolAnnotations{DestructiveHint: &no, IdempotentHint: true}
 	add(m, s, &mcp.Tool{

@@ -52,6 +52,7 @@ func (s *server) findGuest(ctx context.Context, _ *mcp.CallToolRequest, in findI
 	if err := s.service.Get(ctx, "/v1/guests", &all); err != nil {
 		return nil, out, err
 	}
+
 	search := strings.ToLower(strings.TrimSpace(in.Search))
 	matches := func(text string) bool { return strings.Contains(strings.ToLower(text), search) }
 	found := 0
@@ -69,6 +70,7 @@ func (s *server) findGuest(ctx context.Context, _ *mcp.CallToolRequest, in findI
 			out.Guests = append(out.Guests, guestOf(g))
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
 	var reads sync.WaitGroup

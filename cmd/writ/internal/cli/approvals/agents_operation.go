@@ -42,6 +42,7 @@ func (o operation) query() url.Values {
 			q.Set(name, value)
 		}
 	}
+
 	set("class", o.Class)
 	set("type", string(o.Type))
 	if o.VMID != 0 {
@@ -55,6 +56,7 @@ func (o operation) query() url.Values {
 		set("pool_name", o.Pool.Name)
 		set("pool_volume_group", o.Pool.VolumeGroup)
 	}
+
 	for _, p := range o.Params.Fields() {
 		switch at := p.At.(type) {
 		case *string:

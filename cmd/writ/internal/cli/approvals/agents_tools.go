@@ -219,6 +219,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	if err != nil {
 		return nil, explanation{}, err
 	}
+
 	out := explanation{State: requestState(r.State), Wait: waitOf(r), Why: []string{}} //nolint:forbidigo // released output
 	add := func(all ...string) {
 		for _, text := range all {
@@ -227,6 +228,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 			}
 		}
 	}
+
 	switch {
 	case r.Op != nil && r.Op.Problem != nil:
 		add(r.Op.Problem.Error())
@@ -304,12 +306,14 @@ func viewOf(r requests.OpRequest) requestView {
 		Obstacles: texts(r.KnownObstacles()),
 		Untrusted: untrusted{Name: short(r.Name, maxName)},
 	}
+
 	if r.Unchecked != nil {
 		v.Status += " " + r.Unchecked.Title + "."
 	}
 	if warnings := pruneWarnings(&r); r.IsWaiting() && len(warnings) > 0 {
 		v.Status += " Tell people: " + strings.Join(texts(warnings), ". ") + "."
 	}
+
 	if r.Op != nil && r.Op.Answer != nil {
 		v.Outcome = short(r.Op.Answer.Outcome+": "+r.Op.Answer.Detail, maxText)
 	} else if r.Op != nil && r.Op.Problem != nil {

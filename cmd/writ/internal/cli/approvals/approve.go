@@ -69,6 +69,7 @@ Exit codes:
 			return a.approve(cmd.Context(), f, args)
 		},
 	}
+
 	f.client.Register(cmd)
 	f.client.CompleteRequests(cmd)
 	f.host.RegisterBesideService(cmd)
@@ -88,11 +89,13 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if len(all) > 1 {
 		return a.approveTogether(ctx, c, f, all)
 	}
+
 	v := all[0]
 	n, r := v.order.Nonce, v.said
 	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.IsWaiting() && unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
+
 	v.printForApprover(a.Err, a.Now())
 	switch {
 	case v.differs != "":
@@ -107,11 +110,13 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		fmt.Fprintf(a.Err, "\nIt needs no approval, so nothing is signed. To keep the guest: writ keep %d\n", v.order.Target.Owner())
 		return a.showRequest(requestOutcome{Request: &r}, func(io.Writer, *requests.OpRequest) {})
 	}
+
 	if f.host.Given() {
 		if err := a.compareWithHost(ctx, f.host, v); err != nil {
 			return f.host.Explain(err)
 		}
 	}
+
 	if f.sign.PAE != "" {
 		pae, err := signedop.PAEOf(v.unsigned)
 		if err != nil {
@@ -120,6 +125,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		res := map[string]any{"nonce": n, "document_sha256": op.DigestOf(r.Document), "pae_file": f.sign.PAE}
 		return f.sign.WritePAE(a.Console, pae, signedop.SSHNamespace, "approve "+n.Short(), res)
 	}
+
 	signed, err := f.sign.AddTo(ctx, a.Console, v.unsigned)
 	if err != nil {
 		return err
@@ -128,6 +134,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if err := a.showRequest(o, approvedText); err != nil {
 		return err
 	}
+
 	interactive := !a.JSON && console.IsTerminal(a.Out)
 	if o.Request.IsOpen() || !interactive {
 		return nil

@@ -20,6 +20,7 @@ func (f *approveFlags) findKey(cmd *cobra.Command) {
 	if err != nil {
 		return // the flags' check asks for a key
 	}
+
 	var policy *httpapi.PolicySummary
 	ownerOf := func(fingerprint string) string {
 		if policy == nil { // only read if there is a key
@@ -33,6 +34,7 @@ func (f *approveFlags) findKey(cmd *cobra.Command) {
 		}
 		return ""
 	}
+
 	var owners []string
 	f.sign.Find(func(fingerprint string) bool {
 		if owner := ownerOf(fingerprint); owner != "" && !slices.Contains(owners, owner) {
@@ -43,6 +45,7 @@ func (f *approveFlags) findKey(cmd *cobra.Command) {
 	if len(owners) == 0 {
 		return
 	}
+
 	session, err := c.Session(cmd.Context())
 	person := session.Person
 	if person == "" && len(owners) == 1 {

@@ -24,6 +24,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	}
 	defer onHost.Close()
 	onHost.Signer.Claimed = v.volumes()
+
 	w := console.SafeWriter{W: a.Err}
 	in := v.order.Intent()
 	if g := in.Target.Guest; g != nil {
@@ -35,6 +36,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 			in.Target.Node = found.Node // the operation follows a guest that migrates
 		}
 	}
+
 	seen, err := request.ReadTarget(ctx, onHost, in)
 	var no *request.RefusedError
 	switch {
@@ -43,6 +45,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	case err != nil:
 		return errHostUnread(err)
 	}
+
 	if seen.HasTemporaryLock() {
 		defer func() {
 			if err != nil { // the request itself may be fine
@@ -54,6 +57,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	if err := onHost.CompareBeforeUID(ctx, &seen, v.order.Expect.Digest); err != nil {
 		return errHostUnread(err)
 	}
+
 	// Obstacles that don't depend on the expectations may be temporary.
 	passing := host.Obstacles(in, seen)
 	seen.Plan = v.order.Expect.Plan // compared below, with the list at hand
@@ -69,6 +73,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	if len(other) > 0 {
 		return fmt.Errorf("nothing is signed: the host's state differs from the request: %s", other)
 	}
+
 	plan, err := onHost.Plan(ctx, in)
 	if err != nil {
 		return errHostUnread(err)
@@ -77,6 +82,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	if x := v.order.Expect.Volume; x != nil {
 		plan = plan.WithSignedSize(x.Size)
 	}
+
 	digest, err := plan.Digest()
 	switch {
 	case err != nil:
@@ -88,6 +94,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	default:
 		fmt.Fprintln(w, "\n  It shows the same list of what would be lost.")
 	}
+
 	switch {
 	case v.order.SetAside != "" && (seen.InBin != "" || !v.said.SetAsideAt.IsZero()): // writ lifts its own protection
 		passing = passing.Without(op.FieldProtection)
@@ -113,6 +120,7 @@ func (v *review) volumes() map[string]*op.VolumeSeen {
 			all[i.Name] = &op.VolumeSeen{Size: *i.Size}
 		}
 	}
+
 	expected := map[string]*signedop.VolumeExpect{
 		v.order.Target.Volume:  v.order.Expect.Volume,
 		v.order.Params.Archive: v.order.Expect.Archive,

@@ -81,6 +81,7 @@ func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest t
 	if list.Partial {
 		fmt.Fprintln(warn, "Your token lacks the scope read, so this only finds the guests of your own requests.")
 	}
+
 	newest := make(map[string]time.Time) // by client
 	for i := range list.Guests {
 		g := &list.Guests[i]
@@ -92,12 +93,14 @@ func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest t
 			guests = append(guests, keepTarget{Guest: op.Guest{Type: op.GuestType(g.Target.Guest.Type), VMID: g.Target.Guest.VMID}})
 		}
 	}
+
 	switch {
 	case len(guests) > 0:
 		return guests, nil
 	case len(newest) == 0:
 		return nil, fmt.Errorf("no guest was kept. %s", emptyBinText(list.Partial))
 	}
+
 	var others []string
 	for by, at := range newest {
 		others = append(others, fmt.Sprintf("%s (last at %s)", console.OneLine(by), console.Time(at)))
@@ -207,6 +210,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		if ctx.Err() != nil {
 			return console.ErrInterrupted
 		}
+
 		o := g.keep(ctx, c, reason)
 		if o.Code != console.ExitOK {
 			failed = append(failed, cmp.Or(g.name, strconv.Itoa(g.VMID)))
@@ -216,6 +220,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		if o.Request != nil {
 			kept = append(kept, o.Request)
 		}
+
 		if o.Request == nil && g.err == nil && !a.JSON {
 			fmt.Fprintf(a.Out, "%s %d: ", g.Type, g.VMID)
 		}
@@ -223,6 +228,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 			return err
 		}
 	}
+
 	if !a.JSON {
 		fmt.Fprintln(a.Out, keptSummary(len(guests), declined, failed))
 		warnOfRotations(a.Out, kept...)

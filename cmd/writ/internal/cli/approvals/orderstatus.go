@@ -113,6 +113,7 @@ func orderStatusText(w io.Writer, s *request.Status) {
 			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(value))
 		}
 	}
+
 	row("order", fmt.Sprintf("%s of %s", s.Class, apiclient.TargetText(ops.TargetOf(s.Target), s.Name)), s.Class != "")
 	row("status", apiclient.StatusText(s), true)
 	row("late no", fmt.Sprint(s.LateNo), s.LateNo != nil)

@@ -54,6 +54,7 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 		return nil, fmt.Errorf("the service returned the document of request %s, not of %s: "+
 			"sign nothing, and tell its administrator", u.Nonce().Short(), n.Short())
 	}
+
 	v := &review{said: r, unsigned: raw, order: u.UnverifiedDocument()}
 	v.lost = op.Plan{Class: v.order.Class, Target: v.order.Target}
 	if r.Plan != nil {
@@ -62,6 +63,7 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 			v.lost.TakesAway = append(v.lost.TakesAway, i)
 		}
 	}
+
 	switch digest, err := v.lost.Digest(); {
 	case err != nil:
 		return nil, err

@@ -27,6 +27,7 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return a.Show(v.said, func(w io.Writer) {
 				v.refreshBackups(ctx, c)
 				v.print(w, a.Now())
@@ -37,6 +38,7 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 			})
 		}),
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.Guests)
 	f.CompleteRequests(cmd)
 	return cmd

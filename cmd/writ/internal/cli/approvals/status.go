@@ -69,6 +69,7 @@ Exit codes with an id:
 			if len(args) == 1 {
 				return a.showOrder(ctx, c, args[0], wait)
 			}
+
 			s, err := readStatus(ctx, c)
 			if err != nil {
 				return err
@@ -76,6 +77,7 @@ Exit codes with an id:
 			return a.ShowCheck(s, s.OK, func(w io.Writer) { s.text(console.SafeWriter{W: w}) })
 		}),
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.Ops+", and "+asof.Guests)
 	cmd.Flags().StringVar(&wait, "wait", "", "with an id: wait for the next change, or for the end (change, end)")
 	console.Complete(cmd, "wait", []string{untilChange, untilEnd})
@@ -215,17 +217,20 @@ func (s *status) text(w io.Writer) {
 	default:
 		fmt.Fprintln(w, "All is well.")
 	}
+
 	freeRows := 2*statusRows - min(len(s.ToApprove), statusRows) - min(len(s.Bin), statusRows)
 	shown := min(len(s.Problems), statusProblems+freeRows/2)
 	for _, text := range s.Problems[:shown] {
 		console.Paragraph(w, "  "+text)
 	}
 	printRest(w, len(s.Problems)-shown, "writ status --json")
+
 	for _, e := range s.Attention {
 		if attention.Level(e.Level) == attention.Suggestion {
 			console.Paragraph(w, console.OneLine(e.Text+". "+e.Remedy))
 		}
 	}
+
 	s.requestsText(w)
 	s.binText(w)
 	if s.Page != "" {
@@ -238,6 +243,7 @@ func (s *status) requestsText(w io.Writer) {
 		fmt.Fprint(w, "\nWhich requests wait is unknown.\n")
 		return
 	}
+
 	whose := "your approval"
 	if s.Person == "" {
 		whose = "approval"
@@ -247,6 +253,7 @@ func (s *status) requestsText(w io.Writer) {
 	} else {
 		fmt.Fprintf(w, "\n%s for %s (writ approve ID):\n", console.Count(len(s.ToApprove), "request waits", "requests wait"), whose)
 	}
+
 	for _, r := range s.ToApprove[:min(len(s.ToApprove), statusRows)] {
 		what := cmp.Or(console.OneLine(r.Title), r.Class+" of "+shortTarget(r.Target, r.Name))
 		if r.NoUndo {
@@ -255,6 +262,7 @@ func (s *status) requestsText(w io.Writer) {
 		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, request.ShownRequester(r.RequestedBy, r.AskedBy, r.Reason)))
 	}
 	printRest(w, len(s.ToApprove)-statusRows, "writ requests")
+
 	if s.ForOthers > 0 {
 		fmt.Fprintf(w, "%s for others.\n", console.Count(s.ForOthers, "request waits", "requests wait"))
 	}

@@ -24,6 +24,7 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 			all = append(all, v)
 		}
 	}
+
 	for _, given := range nonces {
 		n, err := c.FindRequest(ctx, given)
 		if err != nil {
@@ -33,10 +34,12 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 		if err != nil {
 			return nil, err
 		}
+
 		if len(nonces) == 1 { // for a batch, plans would cost the host too many reads
 			v.refreshBackups(ctx, c)
 		}
 		add(v)
+
 		if v.order.After == "" || !v.said.IsOpen() {
 			continue
 		}
@@ -60,6 +63,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 	if unknown := unknownKey(ctx, c, key); unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
+
 	var open []*review
 	for _, v := range all {
 		fmt.Fprintln(a.Err)
@@ -77,6 +81,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 			fmt.Fprintf(a.Err, "\nYou have approved request %s already, so it is left out.\n", v.order.Nonce.Short())
 			continue
 		}
+
 		if f.host.Given() {
 			if err := a.compareWithHost(ctx, f.host, v); err != nil {
 				return f.host.Explain(err)
@@ -84,6 +89,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		}
 		open = append(open, v)
 	}
+
 	if len(open) == 0 {
 		return console.ExitWith(console.ExitOK)
 	}
@@ -91,12 +97,14 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps",
 			len(open), signedop.MaxBatch)
 	}
+
 	fmt.Fprintf(a.Err, "\nYour signature approves all of these %d requests, and nothing else.\n", len(open))
 	slices.SortStableFunc(open, func(x, y *review) int { return cmp.Compare(follows(y), follows(x)) })
 	writs, short := make([][]byte, len(open)), make([]string, len(open))
 	for i, v := range open {
 		writs[i], short[i] = v.unsigned, v.order.Nonce.Short()
 	}
+
 	if f.sign.PAE != "" {
 		batch, err := signedop.BatchOf(writs...)
 		if err != nil {
@@ -109,6 +117,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		res := map[string]any{"documents": batch.Documents, "pae_file": f.sign.PAE}
 		return f.sign.WritePAE(a.Console, pae, signedop.BatchSSHNamespace, "approve "+strings.Join(short, " "), res)
 	}
+
 	signed, err := f.sign.AddToAll(ctx, a.Console, writs)
 	if err != nil {
 		return err

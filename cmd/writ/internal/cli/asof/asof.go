@@ -58,15 +58,18 @@ func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apicli
 	cmd.Flags().StringVar(&r.asOf, "as-of", "",
 		"answer for an earlier moment: a time such as '2026-11-30 09:00' (UTC, or add +01:00), 7d for a week ago, or position:N")
 	cmd.Flags().StringVar(&r.export, "export", "", "answer from a file that writ audit export wrote; - is standard input")
+
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if len(console.Given(cmd, "as-of", "export")) == 0 {
 			return run(cmd, args)
 		}
+
 		wanted, err := parseMoment(r.asOf, c.Now())
 		if err := errors.Join(err, console.NotEmpty(cmd, "as-of", "export"), console.OneOf(cmd, "export", "url")); err != nil {
 			return err
 		}
+
 		meters := *c // with the real clock
 		if !wanted.Time.IsZero() {
 			c.Now = func() time.Time { return wanted.Time } // for filters such as --from 24h
@@ -74,6 +77,7 @@ func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apicli
 		service.Replay = func(live apiclient.Flags) (*apiclient.Client, error) {
 			return r.open(cmd.Context(), live, wanted, &meters)
 		}
+
 		// A closed pipe ends the process at once, so nothing is written to one until the temporary files are gone.
 		var held bytes.Buffer
 		out := c.Out
@@ -88,6 +92,7 @@ func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apicli
 				err = unwritten
 			}
 		}()
+
 		if err = run(cmd, args); errors.Is(err, pastapi.ErrUnsound) {
 			c.PrintError(err)
 			return console.ExitWith(console.ExitUnsound)
@@ -174,6 +179,7 @@ func (r *replay) announce(l *pastapi.Ledger, id eventstore.LedgerID) {
 	if r.export != "" && l.IsEnd && l.Time.After(l.LastEvent) {
 		warnings = append(warnings, "the export ends at "+l.LastEvent.Format(time.RFC3339)+", and may lack later events")
 	}
+
 	if r.JSON {
 		r.Moment = struct {
 			pastapi.Moment
@@ -183,10 +189,12 @@ func (r *replay) announce(l *pastapi.Ledger, id eventstore.LedgerID) {
 		}{l.Moment, id, r.notRecorded, warnings}
 		return
 	}
+
 	when := l.Time.Format("2006-01-02 15:04:05 MST")
 	if local := console.ExactTime(l.Time); local != when {
 		when += " (" + local + ")"
 	}
+
 	w := console.SafeWriter{W: r.Out}
 	fmt.Fprintf(w, "As of %s: position %d of ledger %s.\n", when, l.Position, console.OneLine(string(id)))
 	fmt.Fprintln(w, "The hash chains hold. To check signatures and seals, run writ audit verify.")

@@ -206,11 +206,13 @@ func (a *app) copyLedger(ctx context.Context, c *config.Config) (made record.Bac
 	if err != nil {
 		return made, nil, err
 	}
+
 	path := filepath.Join(c.Store.Backups, packingName)
 	remove = func() error {
 		defer unlock()
 		return os.RemoveAll(path)
 	}
+
 	if !a.JSON {
 		a.Say("Copying and checking the ledger.")
 	}
@@ -224,6 +226,7 @@ func (a *app) copyLedger(ctx context.Context, c *config.Config) (made record.Bac
 	if err != nil {
 		return made, nil, errors.Join(err, remove())
 	}
+
 	made.Path = path // root doesn't let the service choose what it reads
 	return made, remove, nil
 }
@@ -253,7 +256,7 @@ func copyOfRunning(ctx context.Context, c *config.Config) (made record.BackupMad
 	return made, err
 }
 
-// writeBackupFile writes a private file and reads it back. It only gets its name once it is whole.
+// writeBackupFile writes a private file and reads it back. The file gets its final name only once it is complete.
 func (a *app) writeBackupFile(ctx context.Context, path string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".writ-backup-*") // mode 0600
 	if err != nil {
@@ -261,12 +264,14 @@ func (a *app) writeBackupFile(ctx context.Context, path string, write func(io.Wr
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // it is gone after the rename
 	defer f.Close()
+
 	if err := errors.Join(write(f), f.Sync()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	if _, err := archive.Check(ctx, fromStart(f)); err != nil {
 		return fmt.Errorf("read %s back: %w", path, err)
 	}
+
 	if err := files.CheckNew(path); err != nil {
 		return err
 	}
@@ -274,6 +279,7 @@ func (a *app) writeBackupFile(ctx context.Context, path string, write func(io.Wr
 		return files.Error("write", path, err)
 	}
 	_ = syncFolder(filepath.Dir(path)) // network shares may not support it
+
 	if info := files.Stat(path); info != nil && info.Mode().Perm()&0o077 != 0 {
 		a.Say("Warning: that file system lets other users read %s. Move the file, or restrict the mount.", path)
 	}

@@ -100,10 +100,12 @@ func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err err
 	if f.config, err = filepath.Abs(f.config); err != nil {
 		return err
 	}
+
 	present, _ := config.Load(f.config, os.Environ()) // a new machine has none
 	if present != nil && present.Store.Remote() {
 		return errRestoreDatabase
 	}
+
 	file, err := a.openBackup(name, filepath.Dir(f.config))
 	if err != nil && files.Missing(name) {
 		return fmt.Errorf("%w. This command restores writ itself, from the file of writ backup. "+
@@ -113,6 +115,7 @@ func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err err
 		return err
 	}
 	defer file.Close()
+
 	r := &restoration{app: a, f: f}
 	if r.backup, err = archive.Check(ctx, fromStart(file)); err != nil {
 		return fmt.Errorf("%s: %w. Nothing was changed", name, err)
@@ -120,6 +123,7 @@ func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err err
 	if err := r.plan(ctx, present); err != nil {
 		return fmt.Errorf("%w. Nothing was changed", err)
 	}
+
 	release, err := r.lockWorkFolder()
 	if err != nil {
 		return err
@@ -144,9 +148,11 @@ func (a *app) openBackup(name, folder string) (*os.File, error) {
 		}
 		return os.Open(name) //nolint:gosec // the person names the file
 	}
+
 	if a.CanAsk() {
 		return nil, console.Usagef("standard input is a terminal: redirect it, or name a file. With docker compose run, add -T")
 	}
+
 	for files.Missing(folder) {
 		folder = filepath.Dir(folder)
 	}
@@ -154,6 +160,7 @@ func (a *app) openBackup(name, folder string) (*os.File, error) {
 	if err != nil {
 		return nil, files.Error("write in", folder, err)
 	}
+
 	if err = os.Remove(f.Name()); err == nil {
 		err = archive.CheckBeginning(io.TeeReader(a.In, f)) // the wrong stream may be endless
 	}
@@ -311,6 +318,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.fitHost(ctx); err != nil {
 		return err
 	}
+
 	withoutWipes := *r.conf
 	withoutWipes.Host.Proxmox.WipePasswordFile = ""
 	host, err := pvehost.Open(&withoutWipes, nil)
@@ -318,6 +326,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 		return err
 	}
 	defer host.Close()
+
 	r.Say("Comparing the ledger with Proxmox VE.")
 	var guests []hostGuest
 	since, err := ledger.CompareWithHost(ctx, store, host, func(g op.Guest, c inventory.GuestConfig) {
@@ -326,6 +335,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err != nil {
 		return fmt.Errorf("ask Proxmox VE what has happened since the backup: %w", pvehost.Flags{Config: r.f.config}.Explain(err))
 	}
+
 	if err := r.confirmOlderPolicy(ctx, since); err != nil {
 		return err
 	}
@@ -334,6 +344,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 		return err
 	}
 	r.result.Warnings = append(r.result.Warnings, warnings...)
+
 	self, err := r.chooseSelf(ctx, guests)
 	if err != nil {
 		return err
@@ -341,6 +352,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := r.editConfig(func(d *yamledit.Draft) { r.setSelf(d, self) }, r.dropRootPassword, r.fitAddresses); err != nil {
 		return err
 	}
+
 	if err := errors.Join(r.conf.EndSignIns(), ledger.RevokeTokensOfRemoved(ctx, store, r.conf, since, r.Now())); err != nil {
 		return err
 	}
@@ -348,6 +360,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 		return err
 	}
 	r.checkPageAddress(ctx)
+
 	if err := service.DeleteViews(r.conf.Store.Views); err != nil {
 		return err
 	}
@@ -386,19 +399,22 @@ func (r *restoration) finish(ctx context.Context) error {
 	if err := r.moveChanges(); err != nil {
 		return err
 	}
-	// Before the ledger is there, because a restore can't be repeated after that.
+
+	// Enable the units before the ledger is in place, because a restore can't be repeated after that.
 	inSystemd := systemd.Runs(ctx, r.f.config)
 	if inSystemd {
 		if err := r.enableUnits(ctx); err != nil {
 			return err
 		}
 	}
+
 	if err := os.Rename(r.unpacked(archive.LedgerFolder), r.conf.Store.Embedded.Path); err != nil { // fails if a ledger has appeared
 		return err
 	}
 	r.result.Restored = true
 	r.result.Ledger = r.backup.Ledger
 	r.result.MadeAt = r.backup.MadeAt
+
 	err := syncFolder(r.state)
 	switch {
 	case err != nil:
@@ -410,6 +426,7 @@ func (r *restoration) finish(ctx context.Context) error {
 	default:
 		r.result.Next = systemd.StartCommands(r.f.config)
 	}
+
 	// The report can't be made again, so it is also shown after a failure.
 	return errors.Join(r.Show(r.result, r.result.text), err)
 }

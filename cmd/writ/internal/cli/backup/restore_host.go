@@ -51,6 +51,7 @@ func (r *restoration) findHost(ctx context.Context) (url string, shown *api.Cert
 	if r.f.url != "" {
 		return r.askHost(ctx)
 	}
+
 	shown, unreachable := api.ShownCertificate(ctx, p.URL)
 	if unreachable == nil && (hostchoice.IsThisNode(shown) || hostchoice.IsTrustedAt(r.conf, p.URL, shown)) {
 		return p.URL, shown, nil
@@ -61,6 +62,7 @@ func (r *restoration) findHost(ctx context.Context) (url string, shown *api.Cert
 	if unreachable == nil {
 		return p.URL, shown, r.confirmNode(ctx, p.URL, shown)
 	}
+
 	for _, url := range slices.Sorted(maps.Values(p.Nodes)) {
 		if url == p.URL {
 			continue
@@ -69,6 +71,7 @@ func (r *restoration) findHost(ctx context.Context) (url string, shown *api.Cert
 			return url, other, nil
 		}
 	}
+
 	problem := fmt.Sprintf("Proxmox VE doesn't answer at %s, where the old machine reached it", p.URL)
 	if !r.CanAsk() || r.f.yes {
 		return "", nil, fmt.Errorf("%s: %w. To name a node, add --url, such as --url pve1.example", problem, unreachable)
@@ -119,10 +122,12 @@ func (r *restoration) checkPageAddress(ctx context.Context) {
 	if host := config.HostOf(page); host == "" || host == "localhost" || net.ParseIP(host) != nil {
 		return
 	}
+
 	setup := "writ setup"
 	if r.f.config != config.PackagedPath {
 		setup += " --config " + files.ShellQuote(r.f.config)
 	}
+
 	var source pagecert.Source
 	if _, err := files.ReadYAML(filepath.Join(filepath.Dir(r.f.config), pagecert.SourceName), &source); err == nil {
 		pair, err := source.Read(ctx)
@@ -133,6 +138,7 @@ func (r *restoration) checkPageAddress(ctx context.Context) {
 			r.warn("this machine can't renew the page's certificate: %v. To choose another one, run %s%s", err, setup, certificateHint())
 		}
 	}
+
 	var holders []string
 	all := config.PolicyOrNil(r.conf.Policy.Path).Document().People
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -140,6 +146,7 @@ func (r *restoration) checkPageAddress(ctx context.Context) {
 			holders = append(holders, name)
 		}
 	}
+
 	r.result.Page = "The page's address is " + page +
 		". Make that name lead to this machine, or choose\nanother address with " + setup + "."
 	if len(holders) > 0 {

@@ -118,6 +118,7 @@ func (r *restoration) listAccess() error {
 	if _, err := policy.Compile(1); err != nil { // the service wouldn't start
 		return err
 	}
+
 	people := policy.Document.People
 	for _, name := range slices.Sorted(maps.Keys(people)) {
 		for _, k := range people[name].Keys {
@@ -128,6 +129,7 @@ func (r *restoration) listAccess() error {
 			}
 		}
 	}
+
 	add := func(name, format string, args ...any) {
 		r.result.Tokens = append(r.result.Tokens, validAccess{name, fmt.Sprintf(format, args...)})
 	}
@@ -144,9 +146,11 @@ func (r *restoration) listAccess() error {
 			add(t.Name, "token with the scopes %s", yamledit.List(t.Scopes))
 		}
 	}
+
 	for _, c := range r.conf.Clients.Certificates {
 		add(c.Name, "certificate with the scopes %s", yamledit.List(c.Scopes))
 	}
+
 	gateway, err := r.conf.ReadGatewayClients()
 	if err != nil {
 		return err
@@ -174,6 +178,7 @@ func (r restoreResult) text(out io.Writer) {
 	fmt.Fprintf(w, "\nRestored ledger %s as of %s. Its audience is %s.\n", r.Ledger, backupTime(r.MadeAt), r.Audience)
 	fmt.Fprintln(w, "Earlier writs and standing orders are void, and all browsers are signed out.\n"+
 		"The ledger lacks what was destroyed since.")
+
 	printList(w, "These requests are closed. Make them again if they are still wanted:", r.Closed)
 	printList(w, "These guests were waiting. They stay until you keep them or request them again:", r.Stranded)
 	printList(w, "These guests were kept after the backup. They stay kept:", r.KeptSince)
@@ -184,6 +189,7 @@ func (r restoreResult) text(out io.Writer) {
 		"The service checks them as soon as it can read them:", r.Unread)
 	printList(w, "These keys are valid. If you revoked one after the backup, do that again:", r.Keys)
 	printList(w, "These tokens are valid. If you revoked one after the backup, do that again:", r.Tokens)
+
 	fmt.Fprintln(w)
 	if r.Page != "" {
 		fmt.Fprintf(w, "%s\n\n", r.Page)

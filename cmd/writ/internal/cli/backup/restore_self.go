@@ -52,13 +52,15 @@ func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]str
 	if thisnode.IsNode() {
 		return nil, nil
 	}
-	devices, _ := net.Interfaces() // without them, people are asked
+
+	devices, _ := net.Interfaces() // if the devices can't be listed, the user is asked
 	var found []string
 	for _, g := range guests {
 		if g.hasDevice(devices) {
 			found = append(found, guestRef(g.Guest))
 		}
 	}
+
 	switch before := r.selfBefore(); {
 	case len(found) > 0:
 		return found, nil

@@ -101,6 +101,7 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 		}
 	}
 	fmt.Fprint(w, "A tool can't bypass the gateway if only writ has the secret of its token (writ gateway client add --help).\n\n")
+
 	fmt.Fprint(w, "writ itself:\n\n")
 	for _, h := range b.Own {
 		holderText(w, p, h)
@@ -113,12 +114,14 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 			"The service user can read in its place. writ doctor prints the commands.\n\n",
 			strings.Join(b.Spare, ", "))
 	}
+
 	if len(b.Attempts) > 0 {
 		fmt.Fprint(w, "Valid tokens of attempts:\n\n")
 	}
 	for _, h := range b.Attempts {
 		holderText(w, p, h)
 	}
+
 	fmt.Fprintf(w, "%s besides writ and its attempts, %d of them valid; %s of attempts that have expired.\n",
 		console.Count(len(b.Holders), "user or token", "users and tokens"), active, console.Count(b.Spent, "token", "tokens"))
 	fmt.Fprint(w, "\n")
@@ -140,6 +143,7 @@ func holderText(w console.SafeWriter, p palette, h access.Holder) {
 		fmt.Fprintf(w, " (until %s)", console.Time(*h.Expires))
 	}
 	fmt.Fprint(w, "\n")
+
 	if h.Gateway != "" {
 		fmt.Fprintf(w, "    only writ has its secret: client %s has another one, which only works at the gateway\n", h.Gateway)
 		if len(h.Close) > 0 {
@@ -153,6 +157,7 @@ func holderText(w console.SafeWriter, p palette, h access.Holder) {
 	default:
 		fmt.Fprintf(w, "    all that %s can: the token is not separated from its user\n", h.As)
 	}
+
 	for _, g := range h.By {
 		by := ""
 		if g.Group != "" {
@@ -167,6 +172,7 @@ func holderText(w console.SafeWriter, p palette, h access.Holder) {
 			fmt.Fprintf(w, "      %s%s%s\n", l.What, objectsText(l), name)
 		}
 	}
+
 	if strings.Contains(h.Who, "!") { // people need their rights at the gateway
 		for _, command := range h.Close {
 			fmt.Fprintf(w, "    if its tool doesn't need this, not even at the gateway: %s\n", command)

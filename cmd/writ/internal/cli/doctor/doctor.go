@@ -155,12 +155,14 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	if err != nil {
 		return err
 	}
-	// The policy first: it determines what the service needs.
+
+	// Check the policy first, because it determines what the service needs.
 	policy := dr.checkPolicy()
 	dr.checkHost(ctx)
 	dr.checkRights(ctx)
 	dr.checkUserConfig(ctx)
 	dr.diagnosis.Checks = append(dr.diagnosis.Checks, policy...)
+
 	dr.checkLogins(ctx)
 	dr.checkListening()
 	dr.checkOwnPorts(ctx)
@@ -175,6 +177,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	dr.diagnosis.OK = !slices.ContainsFunc(dr.diagnosis.Checks, func(o Finding) bool { return o.State == Fail })
 	colours, brief := palette(console.IsColoured(c.Out)), console.IsTerminal(c.Out) && !o.All
 	return c.ShowCheck(dr.diagnosis, dr.diagnosis.OK, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, colours, brief) })
@@ -222,6 +225,7 @@ func NewCommand(c *console.Console) *cobra.Command {
 			return Run(cmd.Context(), c, f)
 		},
 	}
+
 	fl := cmd.Flags()
 	fl.BoolVar(&f.All, "all", false, "on a terminal, also list the checks that pass")
 	config.RegisterFlag(fl, &f.Config)
@@ -273,6 +277,7 @@ func (dr *doctor) checkListening() {
 			dr.diagnosis.add(Fail, "listening", f.remedy, "%s: %v", f.key, err)
 		}
 	}
+
 	if path := dr.conf.TokensFile; files.Missing(path) {
 		dr.diagnosis.add(Warn, "listening", "create it with writ token create, or correct the path",
 			"tokens_file: %s does not exist, so it lets no caller in", path)

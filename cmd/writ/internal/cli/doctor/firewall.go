@@ -74,7 +74,7 @@ func ownAddresses(ctx context.Context, p config.Proxmox) (all []netip.Addr) {
 	return all
 }
 
-// newFirewall returns the rules for these addresses. Zero ones are unknown.
+// newFirewall returns the rules for these addresses. A zero value stands for an unknown address.
 func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.Addr) firewall {
 	f := firewall{Allowed: []allowedAddress{}, Missing: []string{}}
 	// The firewall rejects an address that is listed twice, and always accepts loopback.
@@ -84,6 +84,7 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 			f.Allowed = append(f.Allowed, allowedAddress{a, of})
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		if nodes[name].IsValid() {
 			allow(nodes[name], "node "+name)
@@ -91,18 +92,21 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 			f.Missing = append(f.Missing, "add the address of node "+name+", which the cluster doesn't report")
 		}
 	}
+
 	for _, a := range own {
 		allow(a, "writ")
 	}
 	if !slices.ContainsFunc(own, func(a netip.Addr) bool { return !a.IsLoopback() }) {
 		f.Missing = append(f.Missing, "add the address from which writ reaches the nodes, unless it runs on one of them")
 	}
+
 	if emergency.IsValid() {
 		allow(emergency, "emergency")
 	} else {
 		f.Missing = append(f.Missing,
 			"choose a machine for emergencies, such as when writ is down, and run this again with --emergency ADDRESS")
 	}
+
 	f.Rules = []string{"[IPSET writ-direct]"}
 	for _, a := range f.Allowed {
 		f.Rules = append(f.Rules, a.Address.String()+" # "+a.Of)
@@ -115,7 +119,7 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 	return f
 }
 
-// text prints the rules with their instructions. editors can undo them.
+// text prints the rules with their instructions. editors lists the accounts that can undo the rules.
 func (f firewall) text(w io.Writer, editors []string) {
 	fmt.Fprint(w, "To close the bypass, close the host's own address. "+
 		"Don't remove people's rights: they need them at the gateway, too.\n"+
@@ -123,10 +127,12 @@ func (f firewall) text(w io.Writer, editors []string) {
 	for _, line := range f.Rules {
 		fmt.Fprintln(w, strings.TrimRight("  "+line, " "))
 	}
+
 	fmt.Fprint(w, "\nBefore you do:\n")
 	for _, missing := range f.Missing {
 		fmt.Fprintf(w, "  - %s\n", missing)
 	}
+
 	addresses := []string{"127.0.0.1", "::1"} // bulk actions call the API of their own node
 	for _, a := range f.Allowed {
 		addresses = append(addresses, a.Address.String())

@@ -33,6 +33,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	case !askable:
 		look = dr.host.CheckConnections
 	}
+
 	endpoints := look(ctx)
 	first := endpoints[0]
 	if first.Err != nil || !askable {
@@ -49,6 +50,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 		dr.checkCertificates(endpoints)
 		return
 	}
+
 	dr.diagnosis.ok("api", "%s answers; it is node %s", first.URL, console.OrDash(first.Node))
 	dr.checkVersion(ctx)
 	dr.checkVMIDReuse(ctx)
@@ -106,6 +108,7 @@ func (dr *doctor) checkHistory(ctx context.Context, node string) {
 			"it lists no finished task: if the reply to a launch is lost, writ can't prove that no task began")
 		return
 	}
+
 	found := fmt.Sprintf("%s, the oldest ended %s ago, %d within a day",
 		console.Count(t.Rows, "task is listed", "tasks are listed"),
 		roughDuration(now.Sub(t.Oldest)), t.LastDay)
@@ -116,6 +119,7 @@ func (dr *doctor) checkHistory(ctx context.Context, node string) {
 			found, roughDuration(t.Kept), roughDuration(need))
 		return
 	}
+
 	if t.Kept > 0 {
 		found += fmt.Sprintf("; at that rate none is forgotten within %s", roughDuration(t.Kept))
 	}

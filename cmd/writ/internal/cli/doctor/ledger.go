@@ -139,11 +139,13 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	} else {
 		dr.diagnosis.ok("ledger", "%s can be used; no service holds it", store.LedgerID())
 	}
+
 	dr.checkPolicyInForce(ctx, store)
 	dr.checkFeatures(ctx, store)
 	if database, ok := store.Store.(*esdb.Store); ok {
 		dr.checkProjections(ctx, database)
 	}
+
 	if store.Embedded == nil {
 		return
 	}
@@ -182,6 +184,7 @@ func (dr *doctor) checkPolicyInForce(ctx context.Context, store *ledger.Ledger) 
 		dr.diagnosis.ok(check, "none yet: the first start puts the file in force")
 		return
 	}
+
 	var l gate.Loaded
 	if err == nil {
 		err = op.Unmarshal(rec.Data, &l)
@@ -190,11 +193,13 @@ func (dr *doctor) checkPolicyInForce(ctx context.Context, store *ledger.Ledger) 
 		dr.diagnosis.add(Fail, check, "writ audit verify", "stream %s: %v", gate.PolicyStream, err)
 		return
 	}
+
 	digest, err := l.Policy.Digest()
 	if err != nil {
 		dr.diagnosis.add(Fail, check, "", "%v", err)
 		return
 	}
+
 	var atStart []attention.Entry
 	history, unread := engine.NewPolicyHistory(store).Read(ctx)
 	from, unknown := leader.ReadProvenance(ctx, store.Store)

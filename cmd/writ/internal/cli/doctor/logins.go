@@ -20,15 +20,18 @@ func (dr *doctor) checkLogins(ctx context.Context) {
 	if err != nil || unreadable != nil || dr.conf.Serve.ProxmoxListen == "" || dr.needsNewSecret() {
 		return // other checks report the errors
 	}
+
 	doc, onHost := file.Document, &access.Access{Users: make(map[string]access.User)}
 	demandsSecond := slices.ContainsFunc(slices.Collect(maps.Values(doc.Roles)), func(r gate.Role) bool { return !r.RequesterCounts })
 	if !demandsSecond || access.ReadUsers(ctx, dr.host.Cluster, onHost) != nil {
 		return
 	}
+
 	tokens := []string{dr.conf.Host.Proxmox.TokenID, dr.conf.Host.Proxmox.User + "!"}
 	for _, c := range clients.Clients {
 		tokens = append(tokens, c.Credential)
 	}
+
 	var unknown []string
 	for _, user := range slices.Sorted(maps.Keys(onHost.Users)) {
 		isTool := user != "root@pam" && slices.ContainsFunc(tokens, func(id string) bool { return strings.HasPrefix(id, user+"!") })
@@ -37,6 +40,7 @@ func (dr *doctor) checkLogins(ctx context.Context) {
 			unknown = append(unknown, user)
 		}
 	}
+
 	const check, finding = "logins", "a person can approve their own click as %s, because no one in the policy has such a name"
 	if slices.Equal(unknown, []string{"root@pam"}) { // every host has it
 		dr.diagnosis.ok(check, finding, unknown[0])

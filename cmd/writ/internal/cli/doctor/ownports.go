@@ -26,6 +26,7 @@ func (dr *doctor) judgeOwnPorts(node string, read fw.Reader) {
 	if err == nil {
 		rules, err = read.Rules(node)
 	}
+
 	gateway, closed := dr.conf.PublicGatewayPort(), fw.Closed(rules, dr.conf.PublicPorts())
 	switch {
 	case err != nil:

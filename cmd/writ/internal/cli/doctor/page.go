@@ -68,6 +68,7 @@ func (dr *doctor) checkPage(ctx context.Context) {
 			"serve.url: %s can't be checked while the service doesn't answer", page)
 		return
 	}
+
 	dr.progress("open " + page)
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: localenv.Dial}
 	isOwn := dr.trustOwnCertificate(transport)
@@ -75,6 +76,7 @@ func (dr *doctor) checkPage(ctx context.Context) {
 	if cert != nil {
 		dr.checkExpiry(page, cert)
 	}
+
 	if err == nil && isOwn {
 		dr.diagnosis.ok(check, "%s answers with the node's own certificate, so browsers warn, and phones make no passkeys", page)
 		return
@@ -83,6 +85,7 @@ func (dr *doctor) checkPage(ctx context.Context) {
 		dr.diagnosis.ok(check, "%s leads to writ", page)
 		return
 	}
+
 	remedy := "links and passkeys need it: check its port against listen (" + dr.conf.Listen + "), and any proxy or firewall"
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		remedy = "links and passkeys need it: add the name to your DNS, or correct it"
@@ -119,6 +122,7 @@ func askHealth(ctx context.Context, transport *http.Transport, address string) (
 	if err != nil {
 		return nil, err
 	}
+
 	browser := http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -130,6 +134,7 @@ func askHealth(ctx context.Context, transport *http.Transport, address string) (
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	if resp.TLS != nil {
 		cert = resp.TLS.PeerCertificates[0]
 	}

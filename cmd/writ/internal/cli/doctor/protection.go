@@ -41,10 +41,12 @@ func (dr *doctor) findUnprotected(ctx context.Context) protection {
 	if len(guests) == 0 {
 		return p
 	}
+
 	made, err := dr.madeByPrograms(ctx)
 	if err != nil {
 		p.Notes = append(p.Notes, "the service can't be asked which guests programs have made, so those are listed, too")
 	}
+
 	for _, g := range guests {
 		c, err := dr.host.PeekConfig(ctx, op.Target{Node: g.Node, Guest: &g.Guest})
 		isSame := func(other client.Guest) bool { return client.GuestOf(c.Seen).Compare(other) == op.MatchSame }

@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// checkReadable finds files that root can read, but the service can't. Its user owns the high-water mark.
+// checkReadable finds files that root can read, but the service can't. The service's user owns the high-water mark.
 func (dr *doctor) checkReadable(ctx context.Context) {
 	mark := files.Stat(dr.conf.Store.HighWater)
 	if mark == nil {
@@ -24,10 +24,12 @@ func (dr *doctor) checkReadable(ctx context.Context) {
 	if mark == nil || os.Geteuid() != 0 {
 		return // other users find out by reading the files themselves
 	}
+
 	owner, ok := mark.Sys().(*syscall.Stat_t)
 	if !ok || owner.Uid == 0 {
 		return
 	}
+
 	name, as := credentialOf(owner)
 	for _, path := range dr.conf.Files() {
 		// Only the system knows what links, parent folders and access lists add up to.

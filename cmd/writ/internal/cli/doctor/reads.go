@@ -54,11 +54,13 @@ func (dr *doctor) checkGuests(ctx context.Context) []inventory.Placement {
 		dr.diagnosis.add(Fail, check, "fix that first: no guest is destroyed until all others can be read", "%v", err)
 		return nil
 	}
+
 	unread := make(map[op.Guest]bool)
 	for _, g := range slices.Concat(skipped.Offline, skipped.Refused) {
 		unread[g.Guest] = true
 	}
 	guests = slices.DeleteFunc(guests, func(g inventory.Placement) bool { return unread[g.Guest] })
+
 	if _, refused := skipped.Texts(); len(refused) > 0 {
 		first := skipped.Refused[0]
 		_, why := dr.host.ReadConfig(ctx, first.Node, first.Guest)

@@ -29,6 +29,7 @@ func (dr *doctor) checkRights(ctx context.Context) {
 		dr.diagnosis.add(Warn, "root@pam", "remove host.proxmox.wipe_password_file unless you need to wipe single disks",
 			"its password is configured: everyone who can read the file controls the cluster")
 	}
+
 	if dr.hostUnavailable {
 		dr.diagnosis.add(Fail, "privileges", "see above", "the host could not be asked")
 		// The commands create new secrets. If only a node is down, they would lock the service out.
@@ -37,6 +38,7 @@ func (dr *doctor) checkRights(ctx context.Context) {
 		}
 		return
 	}
+
 	login := dr.checkService(ctx)
 	dr.progress("read users, roles and rights")
 	have, unread, err := dr.host.Access.ReadAccess(ctx, dr.progress)
@@ -44,10 +46,12 @@ func (dr *doctor) checkRights(ctx context.Context) {
 		dr.diagnosis.add(Fail, "privileges", pvehost.Remedy(err), "%v", err)
 		return
 	}
+
 	dr.checkWipeRights(ctx, have, login)
 	if attempt {
 		dr.shared().Roles(have.Roles)
 	}
+
 	if len(unread) > 0 {
 		have = nil
 	}
@@ -137,6 +141,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 	if !asked {
 		return
 	}
+
 	short := make(map[op.Class]bool) // classes that can't run
 	for _, l := range lacks {
 		if l.Must && !l.WithToken {
@@ -145,6 +150,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 			}
 		}
 	}
+
 	plans := access.PlanNeeds(dr.host.Mode(), dr.classes)
 	dr.checkPlans(ctx, plans)
 	if have != nil {
@@ -152,12 +158,14 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 			dr.diagnosis.add(Warn, "privileges", "remove the entry if operations should run there", "%s", e)
 		}
 	}
+
 	var fit []op.Class
 	for c, reach := range dr.classes {
 		if !short[c] && !reach.Withheld {
 			fit = append(fit, c)
 		}
 	}
+
 	if len(dr.classes) == 0 {
 		if len(lacks) == 0 {
 			dr.diagnosis.ok("privileges", "all that is needed to see what is destroyed outside writ")

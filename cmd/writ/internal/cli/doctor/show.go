@@ -73,6 +73,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 	if brief {
 		shown = d.needingAction()
 	}
+
 	wide := 0
 	for _, f := range shown {
 		wide = max(wide, len(f.Check))
@@ -81,6 +82,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 	for _, f := range d.Checks {
 		tally[f.State]++
 	}
+
 	for _, f := range shown {
 		fmt.Fprint(w.W, p.paint(colourOf(f.State), fmt.Sprintf("%-4s", f.State)))
 		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(console.Plain(f.Found), wide+8))
@@ -88,6 +90,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 			fmt.Fprintf(w, "%*s-> %s\n", wide+8, "", indented(f.Remedy, wide+11))
 		}
 	}
+
 	if len(d.Commands) > 0 {
 		fmt.Fprint(w, "\nRun these commands as root on any node.\n")
 		if d.looking {
@@ -98,10 +101,12 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 		if d.FromNothing {
 			fmt.Fprint(w, "They assume that the host isn't set up for writ.\n")
 		}
+
 		fmt.Fprintln(w)
 		for _, c := range d.Commands {
 			fmt.Fprintf(w, "  %s\n", c)
 		}
+
 		if d.FromNothing && d.commonRoles {
 			// Otherwise this service would get the rights of another one's roles.
 			fmt.Fprint(w, "\nIf a role already exists and another ledger uses this cluster, stop. "+
@@ -114,6 +119,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette, brief bool) {
 			fmt.Fprint(w, "\nRun this again once the policy allows something: that needs more rights.\n")
 		}
 	}
+
 	fmt.Fprintf(w, "\n%s, %s, %s.\n", console.Count(tally[OK], "check passed", "checks passed"),
 		console.Count(tally[Warn], "warning", "warnings"), console.Count(tally[Fail], "failure", "failures"))
 	if len(shown) < len(d.Checks) {

@@ -61,6 +61,7 @@ func (f *auditFlags) open(ctx context.Context, a *app, cmd *cobra.Command) (*aud
 	if err := errors.Join(console.OneOf(cmd, sources...), console.NotEmpty(cmd, sources...)); err != nil {
 		return nil, err
 	}
+
 	if f.store != "" {
 		s, err := ledger.OpenWhole(f.store)
 		if err != nil {
@@ -68,6 +69,7 @@ func (f *auditFlags) open(ctx context.Context, a *app, cmd *cobra.Command) (*aud
 		}
 		return &auditSource{source: audit.NewStoreReader(s), close: s.Close, changes: a.changesBeside(f.store)}, nil
 	}
+
 	x, err := f.service.OpenExport(ctx, f.export, a.In)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -77,6 +79,7 @@ func (f *auditFlags) open(ctx context.Context, a *app, cmd *cobra.Command) (*aud
 	case x.Service != nil:
 		return &auditSource{source: x, close: x.Close, changes: x.Service.ExportChanges}, nil
 	}
+
 	beside, err := changesOfExport(f.export)
 	if err != nil {
 		return nil, errors.Join(err, x.Close())

@@ -52,6 +52,7 @@ the ledger.`,
 			if out == "" {
 				return console.Usagef("--out is required: the file to write, or - for standard output")
 			}
+
 			from, err := a.openExportSource(cmd.Context(), store, service)
 			if errors.Is(err, syscall.ECONNREFUSED) {
 				err = fmt.Errorf("%w. Without a service: --store DIR", err)
@@ -62,6 +63,7 @@ the ledger.`,
 			return errors.Join(a.auditExport(cmd.Context(), from, out), from.close())
 		},
 	}
+
 	cmd.Flags().StringVar(&store, "store", "", "folder of a ledger that no service holds")
 	cmd.Flags().StringVar(&out, "out", "", "file to write, which must not exist yet; - is standard output")
 	service.Register(cmd)
@@ -95,10 +97,12 @@ func (a *app) openExportSource(ctx context.Context, folder string, service apicl
 		}
 		return exportSource{store.LedgerID(), write, a.changesBeside(folder), store.Close}, nil
 	}
+
 	c, err := service.Open()
 	if err != nil {
 		return exportSource{}, err
 	}
+
 	head, err := c.Export(ctx, http.MethodHead, "")
 	if err != nil {
 		// A response to HEAD has no body with the reason.
@@ -112,11 +116,13 @@ func (a *app) openExportSource(ctx context.Context, folder string, service apicl
 	if err := head.Body.Close(); err != nil {
 		return exportSource{}, err
 	}
+
 	place := head.Header.Get(route.LedgerHeader)
 	ledger, _, ok := strings.Cut(place, ":")
 	if !ok {
 		return exportSource{}, fmt.Errorf("%s does not say which ledger it has: it is not writ, or an older version", c.Base)
 	}
+
 	write := func(ctx context.Context, x *audit.Exporter, progress func(audit.Progress)) (audit.Manifest, error) {
 		rest, err := c.Export(ctx, http.MethodGet, fmt.Sprintf("%s:%d", place, x.From()))
 		if err != nil {
@@ -138,6 +144,7 @@ func (a *app) auditExport(ctx context.Context, from exportSource, out string) er
 			return err
 		}
 	}
+
 	m := a.NewProgressMeter("written")
 	defer m.End()
 	progress := func(p audit.Progress) { m.Show(console.Progress(p)) }
@@ -146,6 +153,7 @@ func (a *app) auditExport(ctx context.Context, from exportSource, out string) er
 		_, err := from.write(ctx, audit.NewExporter(w, from.ledger, eventstore.Cursor{}), progress)
 		return cmp.Or(err, w.Flush())
 	}
+
 	manifest, err := exportToFile(ctx, from, out, progress, func() error {
 		m.End()
 		return exportChanges(ctx, from.changes, out+changesSuffix)
@@ -153,6 +161,7 @@ func (a *app) auditExport(ctx context.Context, from exportSource, out string) er
 	if err != nil {
 		return err
 	}
+
 	result := exportResult{File: out, Manifest: manifest}
 	if !files.Missing(out + changesSuffix) {
 		result.Changes = out + changesSuffix

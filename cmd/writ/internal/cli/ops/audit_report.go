@@ -46,6 +46,7 @@ can't be read to its end, the exit code is 1, and nothing is written.`,
 		Annotations: console.FlagHints{"--guest": "Give the guest's number with --vmid; writ audit why NAME shows that number"},
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.auditReport(cmd, &f) },
 	}
+
 	f.auditFlags.register(cmd)
 	f.evidenceFlags.register(cmd)
 	fl := cmd.Flags()
@@ -91,6 +92,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	case f.out == "":
 		return console.Usagef("--out is required: the folder for %s and %s", period.PageFile, period.CSVFile)
 	}
+
 	var o audit.Options
 	if err := f.read(a, &o); err != nil {
 		return err
@@ -99,12 +101,14 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	if err != nil {
 		return err
 	}
+
 	if until, err := text.ParseTime(f.until, a.Now().Local()); err == nil && until.Unit > 0 && !r.NextBegan.IsZero() {
 		if next := until.At.Add(until.Unit); r.NextBegan.Before(next) {
 			fmt.Fprintf(a.Err, "Warning: the report ends just before the operations of that very time. To include them, use --until %s\n",
 				next.Format(time.RFC3339Nano))
 		}
 	}
+
 	s := reportSummary{
 		Page:             filepath.Join(f.out, period.PageFile),
 		CSV:              filepath.Join(f.out, period.CSVFile),
@@ -124,6 +128,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++
 	}
+
 	err = a.Show(s, func(w io.Writer) {
 		if worst := r.Worst(); worst != "" {
 			fmt.Fprintln(w, worst)
@@ -141,6 +146,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		}
 		fmt.Fprintf(w, "Wrote %s and %s. For a PDF, print the page in a browser.\n", s.Page, s.CSV)
 	})
+
 	if err == nil && !s.Sound {
 		return console.ExitWith(console.ExitUnsound)
 	}
@@ -158,6 +164,7 @@ func (a *app) writeReport(
 	if err != nil {
 		return nil, err
 	}
+
 	src, err := f.open(cmd.Context(), a, cmd)
 	if err != nil {
 		return nil, err
@@ -166,21 +173,24 @@ func (a *app) writeReport(
 	if err := files.CheckWritable(f.out); err != nil { // before the check, which can take long
 		return nil, err
 	}
+
 	m := a.NewProgressMeter("checked")
 	defer m.End()
 	o.Progress = func(p audit.Progress) { m.Show(console.Progress(p)) }
 	r, err := period.Build(cmd.Context(), src.source, func(ctx context.Context, w io.Writer) error {
-		m.End() // it says which changes it reads
+		m.End() // src.changes prints which changes it reads
 		return src.changes(ctx, w)
 	}, scope, o, others...)
 	if err != nil {
 		return nil, fmt.Errorf("%w. No report was written", err)
 	}
+
 	written := map[string]*bytes.Buffer{period.CSVFile: {}, period.PageFile: {}}
 	origin := period.Origin{Version: cmd.Root().Version, Command: commandLine(cmd, f), At: a.Now(), Style: style}
 	if err := r.Write(origin, func(name string) (io.Writer, error) { return written[name], nil }); err != nil {
 		return nil, err
 	}
+
 	if err := files.MakeFolder(f.out); err != nil {
 		return nil, err
 	}

@@ -47,6 +47,7 @@ completely.`,
 		Annotations: console.FlagHints{"--until": "For a period, use writ audit report. For a past state, use writ ops --all --as-of TIME"},
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.auditVerify(cmd, &f) },
 	}
+
 	f.auditFlags.register(cmd)
 	f.evidenceFlags.register(cmd)
 	fl := cmd.Flags()
@@ -74,6 +75,7 @@ func (a *app) auditVerify(cmd *cobra.Command, f *auditVerifyFlags) error {
 	if err := f.read(a, &o); err != nil {
 		return err
 	}
+
 	r, err := a.verifySource(cmd, f, o)
 	if r == nil {
 		return err
@@ -81,6 +83,7 @@ func (a *app) auditVerify(cmd *cobra.Command, f *auditVerifyFlags) error {
 	if f.store == "" && f.export == "" && !a.JSON { // programs rely on "export", which is what the service sends
 		r.Source = "running service"
 	}
+
 	// The check may have taken hours, so try both outputs even if one fails.
 	err = errors.Join(err, a.showReport(r), writeReportPage(f.html, r))
 	if r.Stopped == "" && !r.Sound {

@@ -93,6 +93,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 		}
 		return err
 	}
+
 	w := console.SafeWriter{W: a.Out}
 	if len(s.Guests) > 0 {
 		if err := audit.WriteNewestStories(w, given, s.Guests, s.Count); err != nil {
@@ -100,6 +101,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 		}
 		fmt.Fprintln(w)
 	}
+
 	refusedWritsText(w, s.RefusedWrits)
 	if s.Warning != "" {
 		console.PrintWarnings(w, []string{s.Warning})
@@ -108,6 +110,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 		console.Paragraph(w, s.Note)
 		fmt.Fprintln(w)
 	}
+
 	if s.Order != nil {
 		return s.Order.WriteText(w)
 	}
@@ -139,12 +142,14 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 	if strings.TrimSpace(given) == "" || len(given) > maxSearched {
 		return s, unknown
 	}
+
 	if apiclient.IsID(given) {
 		if s.Order, err = a.whyOrder(cmd, f, given); !errors.Is(err, audit.ErrNotOnRecord) || !f.canReadTwice() {
 			return s, err
 		}
 		unknown = err
 	}
+
 	switch s, err = a.whyGuest(cmd, f, given); {
 	case err != nil:
 		return s, err
@@ -159,6 +164,7 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 		}
 		s.Candidates = nil
 	}
+
 	if s.Order != nil {
 		s.Order.AddFate(s.Guests)
 	}
@@ -205,8 +211,9 @@ var errNeedsAudit = errors.New("the whole ledger must be checked")
 func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, err error) {
 	c, err := f.service.Open()
 	if err = cmp.Or(console.NotEmpty(cmd, "url"), err); err != nil {
-		return s, errNeedsAudit // which gives the usual advice
+		return s, errNeedsAudit // the audit gives the usual advice
 	}
+
 	var told ops.GuestEvidence
 	ctx := cmd.Context()
 	err = c.Get(ctx, "/v1/audit/guest?guest="+url.QueryEscape(guest), &told)
@@ -223,6 +230,7 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 	case len(told.Guests) == 0:
 		return whyAnswer{Warning: "only a whole audit proves that: add --verify", nameless: told.Nameless, RefusedWrits: told.RefusedWrits}, nil
 	}
+
 	excerpt, err := audit.ReadExcerpt(ctx, strings.NewReader(told.Excerpt))
 	if err != nil {
 		return s, err
@@ -231,10 +239,12 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 	if err != nil || !report.Sound {
 		return s, cmp.Or(err, errNeedsAudit)
 	}
+
 	s = whyAnswer{Candidates: told.Candidates, Count: told.Count, RefusedWrits: told.RefusedWrits}
 	for i := range told.Guests {
 		s.Guests = append(s.Guests, &told.Guests[i])
 	}
+
 	s.Note = fmt.Sprintf("This answer comes from the service. The command only checked its newest part: %s and %s. ",
 		console.Count(int(report.Counts.Requests), "request", "requests"), console.Count(int(report.Counts.Ops.Total), "op", "ops"))
 	if report.Counts.Requests == 0 && report.Counts.Ops.Total == 0 {
@@ -244,6 +254,7 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 		s.Note += "Older guests, entries or changes may be left out. "
 	}
 	s.Note += "Only a whole audit proves that nothing is missing: add --verify."
+
 	s.explainOnlyOrder(ctx, excerpt)
 	return s, nil
 }
@@ -265,6 +276,7 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 			return s, err
 		}
 	}
+
 	src, err := f.open(cmd.Context(), a, cmd)
 	if err != nil {
 		return s, err
@@ -273,6 +285,7 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	if f.store != "" { // the usual remark about the folder would come before the answer
 		src.changes = changefiles.At(filepath.Clean(f.store) + changesSuffix).Copy
 	}
+
 	record, m := audit.NewGuestSearch(guest), a.NewProgressMeter("checked")
 	defer m.End()
 	refusals := refusalSearch{byVMID: make(map[int]audit.RefusedWrits)}
@@ -286,12 +299,14 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	if err != nil {
 		return s, err
 	}
+
 	if err := record.AddChanges(cmd.Context(), src.changes); err != nil {
 		s.Warning, s.damaged = "changes at the gateway may be missing: "+err.Error(), errors.Is(err, audit.ErrChangesAltered)
 	}
 	s.Guests, s.nameless = record.Stories(), record.NamelessDestroys()
 	s.Candidates = audit.CandidatesIn(s.Guests)
 	s.RefusedWrits = refusals.newestOf(audit.VMIDsOf(guest, s.Guests))
+
 	if !report.Sound {
 		s.Warning = "the record is NOT SOUND, so this answer may be wrong or incomplete. To list the findings, run writ audit verify"
 		s.damaged = s.damaged || slices.ContainsFunc(report.Findings, s.isAffectedBy)

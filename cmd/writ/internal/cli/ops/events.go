@@ -42,6 +42,7 @@ still be submitted.`,
 		Annotations: console.FlagHints{"--export": "To see an op's events in an export, run writ ops show ID --export FILE"},
 		RunE:        f.WithClient(func(ctx context.Context, c *apiclient.Client, _ []string) error { return a.tail(ctx, c, f) }),
 	}
+
 	f.Register(cmd)
 	fl := cmd.Flags()
 	fl.StringVar(&f.from, "from", "start", "where to begin: start, now, or after a cursor")

@@ -72,6 +72,7 @@ func newRecoverySignCmd(a *app) *cobra.Command {
 			return a.recoverySign(cmd.Context(), f, args[0])
 		},
 	}
+
 	fl := cmd.Flags()
 	fl.StringVar(&f.verdict, "verdict", "", "succeeded or failed (required)")
 	fl.StringVar(&f.effect, "effect", "",
@@ -122,6 +123,7 @@ func (a *app) recoverySign(ctx context.Context, f recoverySignFlags, nonce strin
 	if res.NotBefore, res.ExpiresAt, err = f.Times(a.Now()); err != nil {
 		return err
 	}
+
 	var it *ops.RecoveryItem
 	if f.offline {
 		res.Nonce, err = op.ParseNonce(nonce)
@@ -134,12 +136,14 @@ func (a *app) recoverySign(ctx context.Context, f recoverySignFlags, nonce strin
 	if err := res.Check(); err != nil {
 		return fmt.Errorf("this can't be claimed: %w", err)
 	}
+
 	if f.Out == "" {
 		f.Out = fmt.Sprintf("%s-attempt%d.resolution", string(res.Nonce)[:8], res.Attempt)
 	}
 	if err := f.CheckNew(); err != nil {
 		return err
 	}
+
 	a.showClaim(res, it)
 	raw, err := signedop.SealResolution(res)
 	if err != nil {
@@ -149,6 +153,7 @@ func (a *app) recoverySign(ctx context.Context, f recoverySignFlags, nonce strin
 	if err != nil {
 		return err
 	}
+
 	return a.Show(resolutionResult{
 		SignedFile: signed,
 		Attempt:    res.Attempt,
@@ -166,6 +171,7 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 	if err != nil {
 		return nil, err
 	}
+
 	s, err := c.Session(ctx)
 	switch {
 	case f.audience == "" && err != nil:
@@ -177,6 +183,7 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 			"leave --audience out, or name the service you mean by --url",
 			f.audience, s.Audience)
 	}
+
 	it, err := c.FindInFlight(ctx, nonce)
 	if err != nil {
 		return nil, err
@@ -189,6 +196,7 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 		return nil, fmt.Errorf(
 			"op %s has not sent anything to the host and will end automatically: there is nothing to settle", n.Short())
 	}
+
 	res.Nonce = n
 	res.Attempt = it.Attempt
 	res.Revision = *it.Revision

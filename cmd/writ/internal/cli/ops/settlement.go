@@ -72,6 +72,7 @@ Exit codes:
 			if retry < 0 {
 				return console.Usagef("--retry: %s is negative", retry)
 			}
+
 			file, err := writfile.ReadFile(args[0])
 			if err != nil {
 				return err
@@ -79,6 +80,7 @@ Exit codes:
 			if file.Resolution == nil {
 				return fmt.Errorf("read resolution %s: it is a writ: writ submit delivers it", args[0])
 			}
+
 			c, err := f.Open()
 			if err != nil {
 				return err
@@ -86,6 +88,7 @@ Exit codes:
 			return a.showSettlement(resolve(cmd.Context(), c, file, retry))
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().DurationVar(&retry, "retry", 0, "how long to retry while the result is undecided")
 	return cmd

@@ -38,6 +38,7 @@ Exit codes:
 			if reason == "" {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
 			}
+
 			c, err := f.NamingSudoer().Open()
 			if err != nil {
 				return err
@@ -46,6 +47,7 @@ Exit codes:
 			if err != nil {
 				return err
 			}
+
 			s := postSettlement(ctx, c, "/v1/ops/"+string(n)+"/void", map[string]string{"reason": reason},
 				"Void it again to be certain.")
 			if s.Problem != nil {
@@ -54,6 +56,7 @@ Exit codes:
 			return a.showSettlement(s)
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	return cmd
@@ -85,10 +88,12 @@ func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.No
 		}
 		return n, err
 	}
+
 	id = apiclient.BareID(id)
 	if err != nil || len(id) >= op.OpIDDigits {
 		return n, err
 	}
+
 	open, err := c.OpenRequests(ctx)
 	if err != nil {
 		return "", err

@@ -42,7 +42,7 @@ func (p policyDraft) workAlone(person string) {
 }
 
 // offerWorkingAlone asks whether the last person may approve their own requests. It reports whether they will. That weakens
-// the policy, so it takes an explicit answer, which --yes is not.
+// the policy, so it needs an explicit answer: --yes isn't enough.
 func (c *personChange) offerWorkingAlone(ctx context.Context) (bool, error) {
 	last := c.policy.lastHolder(c.result.Person, c.Now())
 	if last == "" && c.f.secondPerson == policychange.No {
@@ -52,6 +52,7 @@ func (c *personChange) offerWorkingAlone(ctx context.Context) (bool, error) {
 	if len(c.policy.rolesThatNeedOthers(last)) == 0 {
 		return false, nil
 	}
+
 	asks := c.CanAsk() && !c.f.yes
 	if asks && c.f.secondPerson == "" {
 		c.Say("Only %s is left. While a second person must approve, no request of %[1]s can be approved.", last)
@@ -60,6 +61,7 @@ func (c *personChange) offerWorkingAlone(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+
 	if second {
 		c.warn("only %s is left, and a second person must approve. Add a colleague with writ invite NAME. "+
 			"To work alone, run: writ people remove %s --second-person no", last, c.result.Person)

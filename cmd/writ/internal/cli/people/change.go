@@ -160,12 +160,14 @@ func (c *personChange) remove(ctx context.Context, _ []string) error {
 	if err := c.findTokens(); err != nil {
 		return err
 	}
+
 	keys := c.policy.keysOf(person)
 	// The policy in force still has the person after a run that only changed the file.
 	isKnown := len(keys) > 0 || len(c.result.RevokedTokens) > 0 || c.policy.InForce().Document().HasPerson(person, c.Now())
 	if !isKnown && c.f.secondPerson != policychange.No {
 		return c.unknownPerson()
 	}
+
 	alone, err := c.offerWorkingAlone(ctx)
 	if err != nil {
 		return err
@@ -173,6 +175,7 @@ func (c *personChange) remove(ctx context.Context, _ []string) error {
 	if !isKnown && !alone {
 		return c.unknownPerson()
 	}
+
 	for _, k := range keys {
 		c.result.Revoked = append(c.result.Revoked, k.fingerprint)
 	}
@@ -198,6 +201,7 @@ func (c *personChange) findTokens() error {
 				client.Name, person)
 		}
 	}
+
 	if c.conf.TokensFile == "" {
 		return nil
 	}

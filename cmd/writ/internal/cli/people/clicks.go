@@ -13,10 +13,12 @@ func (e enrolment) askVoidClicks(ctx context.Context, given string, secondIsNew 
 	if err != nil || (given == "" && !secondIsNew) {
 		return nil, err
 	}
+
 	orders, err := standingpreset.ForClicks(ctx, e.service)
 	if err != nil || len(orders) == 0 {
 		return nil, err
 	}
+
 	if voids || (given == "" && e.CanAsk()) {
 		powerchange.Plan{Void: standingpreset.Nonces(orders)}.Show(ctx, e.Err, e.service, e.Now())
 	}
@@ -29,6 +31,7 @@ func (e enrolment) askVoidClicks(ctx context.Context, given string, secondIsNew 
 		}
 		voids, err = e.YesOrNo(ctx, e.CanAsk(), "void-clicks", "", "Void the standing order for clicks", e.CanAsk())
 	}
+
 	if !voids {
 		return nil, err
 	}

@@ -66,6 +66,7 @@ Without a terminal it takes two steps: the first prints the link, and the second
 		Args:    console.OneArg("the person's name"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.invite(cmd.Context(), f, args[0]) },
 	}
+
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
 	f.policy.Register(fl)
@@ -86,6 +87,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err := signedop.CheckName(person); err != nil {
 		return console.Usagef("%v", err)
 	}
+
 	var retires policychange.Answer
 	f.policy.Retires = retires.Set(f.retireOld) == nil && retires == policychange.Yes
 	e, err := a.openEnrolment(ctx, f, person)
@@ -95,10 +97,12 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err := e.checkNoPasskey(f); err != nil {
 		return err
 	}
+
 	role, err := e.addHolder(f.role)
 	if err != nil {
 		return err
 	}
+
 	wasAlone := e.policy.Document().Roles[cmp.Or(role, ownerrole.Role)].RequesterCounts
 	second, err := e.askSecondPerson(ctx, f.secondPerson, role)
 	if err != nil {
@@ -111,6 +115,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
+
 	voids, err := e.askVoidClicks(ctx, f.voidClicks, wasAlone && second)
 	if err != nil {
 		return err
@@ -118,11 +123,13 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if len(voids) > 0 {
 		f.voidClicks = "yes"
 	}
+
 	joined := role != "" || owner
 	retired, err := e.askRetireOld(ctx, f.retireOld, !joined && !f.noPasskey)
 	if err != nil {
 		return err
 	}
+
 	doc := e.policy.Document()
 	r := inviteResult{
 		Person:   e.person,
@@ -133,11 +140,13 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
 	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
+
 	r.Effect = e.policy.Effect(ctx, a.Now())
 	r.Print(a.Err)
 	if err := e.policy.AgreeToDraft(ctx, a.Console, true); err != nil {
 		return err
 	}
+
 	isAlone := e.policy.lastHolder("", a.Now()) == e.person
 	goesAlone := isAlone && f.secondPerson != "" && !second && len(retired) == 0 && e.policy.Changed()
 	switch {
@@ -156,6 +165,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil && !errors.Is(err, ErrLater) {
 		return err
 	}
+
 	if r.Confirmed && len(voids) > 0 {
 		if err := standingpreset.Void(ctx, e.service, voids, "a second person must approve"); err != nil {
 			return fmt.Errorf("the policy is changed, but %w", err)
@@ -252,10 +262,12 @@ func (e enrolment) addHolder(named string) (string, error) {
 		e.Say("%s is already in the policy, so a new passkey can approve as %s.\n"+
 			"For another person, choose another name.", e.person, strings.Join(held, ", "))
 	}
+
 	keepsRoles := named == "" && len(held) > 0
 	if keepsRoles || slices.Contains(held, named) {
 		return "", nil
 	}
+
 	name := cmp.Or(named, ownerrole.Role)
 	role, found := doc.Roles[name]
 	switch {
@@ -269,6 +281,7 @@ func (e enrolment) addHolder(named string) (string, error) {
 			"and writ invite doesn't add people to such a role: name another one, or edit %s",
 			name, e.policy.Path)
 	}
+
 	e.policy.Add(yamledit.Word(e.person), "roles", name, "holders")
 	return name, nil
 }
@@ -281,9 +294,11 @@ func (r inviteResult) text(w io.Writer, f inviteFlags, second, owner bool) {
 		}
 		return
 	}
+
 	if r.Link != "" {
 		fmt.Fprintf(w, "%s signs in with this link, which works once, for ten minutes:\n\n%s\n\n", r.Person, r.Link)
 	}
+
 	command := "writ invite " + r.Person + " --number NUMBER"
 	if f.role != "" {
 		command += " --role " + f.role
@@ -309,5 +324,6 @@ func (r inviteResult) text(w io.Writer, f inviteFlags, second, owner bool) {
 	if f.config != config.DefaultPath() {
 		command += " --config " + files.ShellQuote(f.config)
 	}
+
 	fmt.Fprintf(w, "The policy is unchanged. Once the page shows the number of %s's passkey, run:\n\n  %s\n", r.Person, command)
 }

@@ -27,6 +27,7 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	if role == "" && given == "" {
 		return false, nil
 	}
+
 	role = cmp.Or(role, ownerrole.Role)
 	r := doc.Roles[role]
 	already := !r.RequesterCounts || r.Quorum > 1
@@ -35,6 +36,7 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	if err != nil || second == already {
 		return second, err
 	}
+
 	if !second && e.policy.lastHolder("", e.Now()) == e.person {
 		e.policy.workAlone(e.person)
 		return false, nil
@@ -43,6 +45,7 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 		return false, console.Usagef("--second-person: the role %s needs two holders and quorum: 1 for this: edit %s",
 			role, e.policy.Path)
 	}
+
 	e.policy.Set(strconv.FormatBool(!second), "roles", role, "requester_counts")
 	// Otherwise its holders could still destroy every guest alone.
 	if owner, there := doc.Roles[ownerrole.OwnerRole]; there && owner.RequesterCounts && second {

@@ -74,6 +74,7 @@ func (e enrolment) await(ctx context.Context) error {
 	if err := e.showLink(); err != nil {
 		return err
 	}
+
 	for range 10 {
 		typed, err := e.Ask(ctx, `Number on the page ("link" for a new link, "later" to stop)`, "")
 		switch word := strings.ToLower(typed); {

@@ -38,6 +38,7 @@ of its signatures or sign-ins.`,
 				}
 				f = f.At(c)
 			}
+
 			service, err := f.Open()
 			if err != nil {
 				return err
@@ -49,6 +50,7 @@ of its signatures or sign-ins.`,
 			return a.Show(list, func(w io.Writer) { peopleText(w, list, f.Replay == nil) })
 		},
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.People)
 	config.RegisterFlag(cmd.Flags(), &path)
 	return cmd

@@ -86,18 +86,21 @@ func (p Plan) Effect(ctx context.Context, service *apiclient.Client, now time.Ti
 	if err != nil {
 		return e, err
 	}
+
 	after := before
 	if p.Policy != nil {
 		if after.Policy, err = gate.Compile(*p.Policy, 1); err != nil {
 			return e, err
 		}
 	}
+
 	after.Orders = slices.Clone(before.Orders)
 	for i, o := range after.Orders {
 		if slices.Contains(p.Void, o.Terms.Nonce) && o.VoidedAt.IsZero() {
 			after.Orders[i].VoidedAt = before.Now
 		}
 	}
+
 	var signed signedop.StandingOrder
 	if p.Sign != nil {
 		signed = *p.Sign
@@ -106,6 +109,7 @@ func (p Plan) Effect(ctx context.Context, service *apiclient.Client, now time.Ti
 			after.Orders = append(after.Orders, gate.RecordedOrder{Terms: signed, AddedAt: before.Now})
 		}
 	}
+
 	e = compare(before, after, signed)
 	e.Warnings = append(e.Warnings, p.stranded(ctx, service)...)
 	if p.InFile {
@@ -142,6 +146,7 @@ func compare(before, after gate.Situation, signed signedop.StandingOrder) Effect
 	now, powers := after.Now, gate.PowersOf(after).OfOrders()
 	gained, lost := gate.Compare(gate.PowersOf(before).OfOrders(), powers)
 	e := Effect{Gained: gained.Statements(now), Lost: lost.Statements(now), Others: []gate.Statement{}}
+
 	idle := slices.Clone(signed.Classes)
 	for _, s := range powers.Statements(now) {
 		if s.StandingOrder != signed.Nonce {
@@ -153,6 +158,7 @@ func compare(before, after gate.Situation, signed signedop.StandingOrder) Effect
 			e.kept = append(e.kept, s)
 		}
 	}
+
 	overruled := after.Overrulings()
 	for _, c := range idle {
 		if c != op.GuestDestroy || !overruled[signed.Nonce].Wholly {
@@ -191,6 +197,7 @@ func (p Plan) read(ctx context.Context, service *apiclient.Client, now time.Time
 		return s, err
 	}
 	s = gate.Situation{Site: gate.SiteOf(session.Audience), Frozen: list.Freeze.Frozen, Now: now}
+
 	clients := make(map[string]bool)
 	if p.Sign != nil {
 		clients[p.Sign.Client] = true
@@ -198,6 +205,7 @@ func (p Plan) read(ctx context.Context, service *apiclient.Client, now time.Time
 	for _, o := range list.StandingOrders {
 		clients[o.Client] = clients[o.Client] || slices.Contains(p.Void, op.Nonce(o.Nonce))
 	}
+
 	for _, o := range slices.Backward(list.StandingOrders) {
 		if !clients[o.Client] {
 			continue
@@ -213,6 +221,7 @@ func (p Plan) read(ctx context.Context, service *apiclient.Client, now time.Time
 			UsedUp: slices.ContainsFunc(o.Limits, func(l requests.StandingLimit) bool { return l.Per == "" && l.Left == 0 }),
 		})
 	}
+
 	s.Policy, err = service.WholePolicy(ctx)
 	return s, err
 }
@@ -228,12 +237,14 @@ func (e Effect) Print(to io.Writer) {
 			fmt.Fprintf(w, "  - %s\n", s.Sentence)
 		}
 	}
+
 	if len(e.Gained)+len(e.Lost)+len(e.later) == 0 {
 		fmt.Fprintln(w, "\nThis changes no powers.")
 	}
 	list("This adds these powers:", e.Gained)
 	list("This ends or narrows these powers:", e.Lost)
 	list("This order allows:", e.kept)
+
 	for rest := slices.Clone(e.Others); len(rest) > 0; {
 		first := rest[0]
 		list(fmt.Sprintf("Standing order %.8s still lets %s do this, with its own limits:", first.StandingOrder, first.Who[0]),
@@ -241,6 +252,7 @@ func (e Effect) Print(to io.Writer) {
 		fmt.Fprintf(w, "  To end that: writ standing void %.8s --reason TEXT\n", first.StandingOrder)
 		rest = slices.DeleteFunc(rest, func(s gate.Statement) bool { return s.StandingOrder == first.StandingOrder })
 	}
+
 	for _, warning := range e.Warnings {
 		fmt.Fprintf(w, "\n%s\n", warning)
 	}

@@ -84,6 +84,7 @@ func newCommand(c *console.Console, version string, stepTimeout time.Duration) *
 			if err := f.check(cmd); err != nil {
 				return err
 			}
+
 			d := &drill{Console: c, flags: f, stepTimeout: stepTimeout}
 			err := d.run(cmd.Context(), version)
 			if err != nil && cmd.Context().Err() != nil {
@@ -93,6 +94,7 @@ func newCommand(c *console.Console, version string, stepTimeout time.Duration) *
 			return err
 		},
 	}
+
 	f.login.Register(cmd)
 	f.client.Register(cmd)
 	fl := cmd.Flags()
@@ -133,6 +135,7 @@ func (d *drill) run(ctx context.Context, version string) error {
 		return err
 	}
 	defer d.record.close()
+
 	session, leave, err := d.flags.login.SignIn(ctx, d.Console, conf)
 	if err != nil {
 		return err
@@ -143,6 +146,7 @@ func (d *drill) run(ctx context.Context, version string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := d.plan(ctx); err != nil {
 		return err
 	}
@@ -150,6 +154,7 @@ func (d *drill) run(ctx context.Context, version string) error {
 	if err := d.play(ctx); err != nil {
 		return err
 	}
+
 	r := d.report(version, hostVersion.Version, d.Now().Sub(began))
 	if r.Passed {
 		d.reportToService(ctx, hostVersion.Version)
@@ -168,6 +173,7 @@ func (d *drill) connect(ctx context.Context, conf *config.Config) (err error) {
 	if d.service, err = d.flags.client.At(conf).Open(); err != nil {
 		return err
 	}
+
 	session, err := d.service.Session(ctx)
 	if err != nil {
 		return err
@@ -178,6 +184,7 @@ func (d *drill) connect(ctx context.Context, conf *config.Config) (err error) {
 	if session.By == route.BySocket && session.Person == "" {
 		return console.Usagef("your login name is not a person of the policy: say who you are with --as NAME")
 	}
+
 	ready, err := d.service.Readiness(ctx)
 	if err != nil {
 		return err
@@ -185,6 +192,7 @@ func (d *drill) connect(ctx context.Context, conf *config.Config) (err error) {
 	if !ready.Ready {
 		return errors.New("the service isn't ready: see writ status")
 	}
+
 	if d.policy, err = readPolicy(ctx, d.service, conf.Policy.Path, session); err != nil {
 		return fmt.Errorf("read the policy: %w", err)
 	}

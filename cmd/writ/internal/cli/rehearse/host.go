@@ -39,6 +39,7 @@ func (h host) create(ctx context.Context, g *guest) error {
 	if g.Pool != "" {
 		form.Set("pool", g.Pool)
 	}
+
 	if g.Guest.Type == op.LXC {
 		form.Set("hostname", g.Expect.Name)
 		form.Set("net0", "name=eth0,bridge="+g.bridge+",hwaddr="+g.Expect.MAC+",link_down=1")
@@ -55,6 +56,7 @@ func (h host) create(ctx context.Context, g *guest) error {
 		form.Set("net0", "virtio="+g.Expect.MAC+",link_down=1")
 		form.Set("scsi0", disk)
 	}
+
 	var task string
 	if err := h.Do(ctx, http.MethodPost, "/nodes/"+g.Node+"/"+string(g.Guest.Type), form, &task); err != nil {
 		return err

@@ -29,6 +29,7 @@ func (d *drill) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, s := range chosen {
 		if s.holdsMachines() {
 			d.addGuest(op.QEMU, node, s)
@@ -43,12 +44,14 @@ func (d *drill) plan(ctx context.Context) error {
 	if len(d.guests) == 0 {
 		return console.Usagef("%s can only hold containers, and none is made: choose another storage", namesOf(chosen))
 	}
+
 	if err := d.numberGuests(ctx); err != nil {
 		return err
 	}
 	if err := d.confirmSkips(ctx); err != nil {
 		return err
 	}
+
 	var entries []entry
 	for _, g := range d.guests {
 		if g.allowed.removable {
@@ -75,6 +78,7 @@ func (d *drill) addContainer(ctx context.Context, node string, all, chosen []sto
 	if d.flags.noContainer {
 		return nil
 	}
+
 	s, hasStorage := containerStorage(chosen)
 	t, hasTemplate, err := d.host.smallestTemplate(ctx, node, all)
 	if err != nil {
@@ -84,6 +88,7 @@ func (d *drill) addContainer(ctx context.Context, node string, all, chosen []sto
 	if err != nil {
 		return err
 	}
+
 	const none = "No container was tried, because "
 	switch {
 	case !hasStorage:

@@ -107,6 +107,7 @@ func (d *drill) chooseStorages(ctx context.Context, node string, all []storage) 
 	if len(usable) == 0 {
 		return nil, fmt.Errorf("node %s has no active storage for the disks of guests: name another one with --node", node)
 	}
+
 	if len(d.flags.storages) > 0 {
 		chosen, err := pick(usable, strings.Join(d.flags.storages, ","))
 		if err != nil {
@@ -114,6 +115,7 @@ func (d *drill) chooseStorages(ctx context.Context, node string, all []storage) 
 		}
 		return chosen, nil
 	}
+
 	var defaults, types []string // the first storage of each type is a default
 	d.say("Storages of node %s:", node)
 	for _, s := range usable {
@@ -123,6 +125,7 @@ func (d *drill) chooseStorages(ctx context.Context, node string, all []storage) 
 			types = append(types, s.Type)
 		}
 	}
+
 	const tries = 3
 	for try := 1; ; try++ {
 		typed, err := d.Ask(ctx, "Storages to try (names, or all)", strings.Join(defaults, ", "))

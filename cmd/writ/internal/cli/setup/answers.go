@@ -69,6 +69,7 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if can, err := g.canChange("recycle-bin", g.f.recycleBin); !can {
 		return err
 	}
+
 	stay := g.policy.recycleBin()
 	if g.fresh && g.conf.Host.Proxmox.User != "" {
 		stay = usualRecycleBin
@@ -77,6 +78,7 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if stay > 0 {
 		usual = text.DurationInWords(stay)
 	}
+
 	given := g.f.recycleBin
 	if !g.prompts("recycle-bin") {
 		given = cmp.Or(given, usual)
@@ -98,6 +100,7 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	g.f.recycleBin = typed
 	g.policy.setRecycleBin(stay)
 	if stay > 0 {
@@ -174,11 +177,13 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 		return console.Usagef("--empty-bin: a passkey can't sign a standing order, and %[1]s has no SSH key: "+
 			"run this in a terminal without --yes, or first run writ people add-key %[1]s FILE.pub", g.person)
 	}
+
 	page := g.conf.Serve.LinkedPage()
 	if g.route != nil {
 		page = cmp.Or(g.route.proxy, "https://"+g.route.name)
 	}
 	canEnrol := g.canEnrolAt(page)
+
 	given := g.f.key
 	if given == "" && (g.keyAnswer != passkeyInstead || (canEnrol && !signs)) {
 		given = g.keyAnswer
@@ -186,11 +191,13 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 	if signs && given == "" && g.passphrase == nil && (canEnrol || !g.fresh) {
 		g.Say("A passkey can't sign the standing order for that, so you need an SSH key.")
 	}
+
 	canEnrol = canEnrol && !signs
 	if given == "" && canEnrol && config.HostOf(page) != "localhost" && g.changing != "key" {
 		g.needsPasskey = true
 		return nil
 	}
+
 	var instead string
 	if canEnrol {
 		instead = passkeyInstead
@@ -204,6 +211,7 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 	} else {
 		g.keyAnswer = g.key
 	}
+
 	switch g.key {
 	case passkeyInstead:
 		g.needsPasskey, g.key = true, ""

@@ -58,6 +58,7 @@ func (a *app) renewCertificate(ctx context.Context, configPath string) error {
 	if err != nil {
 		return err
 	}
+
 	folder := filepath.Dir(configPath)
 	var source pagecert.Source
 	if _, err := files.ReadYAML(filepath.Join(folder, pagecert.SourceName), &source); errors.Is(err, os.ErrNotExist) {
@@ -68,6 +69,7 @@ func (a *app) renewCertificate(ctx context.Context, configPath string) error {
 	if err := files.CheckOnlyRootWrites(configPath, filepath.Join(folder, pagecert.SourceName)); err != nil {
 		return fmt.Errorf("%w: that user could have root copy any key. Let only root write there, or renew as that user", err)
 	}
+
 	pair, err := source.Read(ctx)
 	if err == nil {
 		err = pagecert.Check(pair, source.Name, a.Now())
@@ -76,10 +78,12 @@ func (a *app) renewCertificate(ctx context.Context, configPath string) error {
 		advised := fmt.Errorf("%w. The service keeps its certificate; run writ setup to choose another source", err)
 		return errors.Join(advised, renewal.Record(c, folder, err))
 	}
+
 	changed, err := writeCopy(c, folder, pair)
 	if err := errors.Join(err, renewal.Record(c, folder, err)); err != nil {
 		return err
 	}
+
 	state := "is unchanged"
 	if changed {
 		state = "was renewed"

@@ -46,12 +46,14 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	current, hasOrder := g.currentOrder(orders)
 	stay, obstacle := g.policy.recycleBin(), g.whyNoOrderForClicks()
 	rule, _ := ownerrole.Rule(g.policy.InForce().Document())
 	unknown := service == nil && !g.fresh && rule.StandingUndo
 	canOffer := g.asks && !obstacle.Exists() && !unknown
 	offers := canOffer && (hasOrder || !g.f.amends)
+
 	if g.f.emptyBin == "" && !offers {
 		switch {
 		case unknown && g.policy.Changed():
@@ -65,6 +67,7 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 		}
 		return nil
 	}
+
 	question := fmt.Sprintf("Destroy removed guests after %s without asking again", text.DurationInWords(stay))
 	wanted, err := g.YesOrNo(ctx, true, "empty-bin", cmp.Or(g.f.emptyBin, g.emptyBin), question, g.fresh || hasOrder)
 	g.emptyBin = console.YesOrNoWord(wanted)
@@ -79,10 +82,11 @@ func (g *guide) askEmptyBin(ctx context.Context) (err error) {
 	case obstacle.Exists():
 		return console.Usagef("--empty-bin: %s", obstacle)
 	}
+
 	terms := standingpreset.Terms{Client: g.adminLogin(), Clicks: true, Undo: stay, PerDay: standingpreset.PerDay}
 	terms.Allow(g.policy.Change)
 	g.clicks.terms, g.clicks.order = &terms, terms.Order(g.policy.Document())
-	if hasOrder { // only the same guests make it a renewal, which doubles no limit
+	if hasOrder { // keep the same guests, so that the order is a renewal and doesn't double the limit
 		current.Undo = text.FormatDuration(stay)
 		g.clicks.order = current
 	}
@@ -202,12 +206,14 @@ func (g *guide) signClicks(ctx context.Context) (standingpreset.Result, error) {
 	if err != nil {
 		return standingpreset.Result{}, err
 	}
+
 	key := writfile.KeyFlags{Format: signedop.SSH.String()}
 	if _, public, err := writfile.ReadPublicKey(g.key); err == nil {
 		if private := strings.TrimSuffix(g.key, ".pub"); writfile.FingerprintOf(private) == public.Fingerprint {
 			key.UseFile(private)
 		}
 	}
+
 	signing, err := standingpreset.Prepare(ctx, service, g.clicks.order, key, g.Now(), standingpreset.Lifetime)
 	if err != nil {
 		return standingpreset.Result{}, err
@@ -220,6 +226,7 @@ func (g *guide) signClicks(ctx context.Context) (standingpreset.Result, error) {
 			return standingpreset.Result{}, err
 		}
 	}
+
 	result, err := signing.Put(ctx, g.Console)
 	if locked, ok := errors.AsType[standingpreset.KeyError](err); ok && ctx.Err() == nil {
 		g.Say("Your key can't sign here: %v", locked)

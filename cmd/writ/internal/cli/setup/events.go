@@ -64,10 +64,12 @@ func (g *guide) planEvents() error {
 	if g.conf.Store.Remote() {
 		return console.Usagef("--events: the ledger is in EventStoreDB, so subscribers connect to that database: see docs/subscribers.md")
 	}
+
 	c, err := g.loadDraft() // with the answer about the page
 	if err != nil {
 		return err
 	}
+
 	s := c.Serve
 	host, _, _ := net.SplitHostPort(cmp.Or(s.EventsListen, c.Listen))
 	port, err := choosePort("events", given, host, s.EventsListen, eventsPort, 0)
@@ -78,6 +80,7 @@ func (g *guide) planEvents() error {
 	if c.Serve.EventsListen != s.EventsListen {
 		g.config.Set(yamledit.Word(c.Serve.EventsListen), "serve", "events_listen")
 	}
+
 	if s.EventsListen != "" && filepath.Base(s.EventsTLS.CertFile) != eventsCertificateName {
 		return nil // people have set the stream up themselves
 	}
@@ -85,11 +88,13 @@ func (g *guide) planEvents() error {
 		g.config.Set(cmp.Or(s.EventsUser, eventsUser), "serve", "events_user")
 		g.config.Set(g.planSecret(g.eventFiles, eventsPasswordName, rand.Text()), "serve", "events_password_file")
 	}
+
 	name := eventsHost(c)
 	if pair, err := files.ReadKeyPair(s.EventsTLS.CertFile, s.EventsTLS.KeyFile); err == nil &&
 		pagecert.Check(pair, name, g.Now().Add(90*24*time.Hour)) == nil {
 		return nil
 	}
+
 	certificate, err := newEventsCertificate(name, g.Now())
 	path := g.planSecret(g.eventFiles, eventsCertificateName, certificate)
 	g.config.Set("cert_file: "+path+"\nkey_file: "+path, "serve", "events_tls")
@@ -123,6 +128,7 @@ func newEventsCertificate(name string, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	from, until := now.Add(-24*time.Hour), now.AddDate(10, 0, 0)
 	authority := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "writ events " + name}, NotBefore: from, NotAfter: until,
@@ -138,6 +144,7 @@ func newEventsCertificate(name string, now time.Time) (string, error) {
 	} else if name != "localhost" {
 		server.DNSNames = append(server.DNSNames, name)
 	}
+
 	root, rootErr := x509.CreateCertificate(rand.Reader, authority, authority, authorityKey.Public(), authorityKey)
 	leaf, leafErr := x509.CreateCertificate(rand.Reader, server, authority, key.Public(), authorityKey)
 	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
@@ -162,12 +169,14 @@ func (g *guide) connectionString() (string, error) {
 		password, _, _ := strings.Cut(string(text), "\n")
 		u.User = url.UserPassword(s.EventsUser, password)
 	}
+
 	if s.EventsTLS.CertFile != "" {
 		u.RawQuery = "tls=true"
 	}
 	if filepath.Base(s.EventsTLS.CertFile) != eventsCertificateName {
 		return u.String(), nil
 	}
+
 	pair, err := files.ReadKeyPair(s.EventsTLS.CertFile, s.EventsTLS.KeyFile)
 	if err != nil {
 		return "", err

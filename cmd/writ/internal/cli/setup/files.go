@@ -24,7 +24,8 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 	if filepath.Base(f.config) != config.FileName {
 		return console.Usagef("--config: the file must be called %s", config.FileName)
 	}
-	// Before any question.
+
+	// Check the folders before asking any question.
 	m := initResult{Config: f.config, Policy: filepath.Join(filepath.Dir(f.config), policyName)}
 	folders := []string{filepath.Dir(f.config)}
 	if isShipped(m) {
@@ -40,6 +41,7 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 			return err
 		}
 	}
+
 	url, shown, err := a.chooseHost(ctx, f)
 	if err != nil {
 		return err
@@ -52,12 +54,14 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 	if err != nil {
 		return err
 	}
+
 	asksWithin := a.CanAsk() && !f.findsSelf(a.Console) && !hostchoice.IsThisNode(shown)
 	if f.within != "" || asksWithin {
 		if f.within, err = a.askWithin(ctx, host, f.within); err != nil {
 			return err
 		}
 	}
+
 	preset := config.Default() // the environment may name a database for the ledger
 	if _, err := preset.ApplyEnviron(os.Environ()); err != nil {
 		return err
@@ -66,6 +70,7 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 	if m, err = a.initialize(ctx, filepath.Dir(f.config), wanted); err != nil {
 		return err
 	}
+
 	if m.ledgerWasThere {
 		a.Say("Made %s for the ledger of an earlier installation, %s.\n"+
 			"Its record, its tokens and its sign-ins stay: see writ token ls.", m.Config, m.Store)
@@ -82,11 +87,13 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if err != nil {
 		return err
 	}
+
 	p := c.Host.Proxmox
 	if url, err := hostchoice.NodeURL(f.url); f.url != "" && (err != nil || url != hostchoice.WithoutAPIPath(p.URL)) {
 		return console.Usagef("--url: %s is there and names %s: change host.proxmox.url there, or leave --url out", f.config, p.URL)
 	}
 	a.Say("The configuration %s is there. Its host is %s.", f.config, p.URL)
+
 	if p.CAFile != "" && !p.FollowsRenewals() {
 		return nil
 	}
@@ -94,6 +101,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if err != nil || shown == nil {
 		return err
 	}
+
 	if hostchoice.IsPinned(p, shown) {
 		return nil
 	}
@@ -103,6 +111,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	if _, err := trustfiles.ForAdministrator(c).Check(hosttrust.AddressOf(p.URL), shown.Chain); err == nil {
 		return nil
 	}
+
 	if _, err := hostchoice.Confirm(ctx, a.Console, p.URL, f.fingerprint, shown); err != nil {
 		return err
 	}
@@ -117,6 +126,7 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 	if err != nil {
 		return err
 	}
+
 	d, err := yamledit.Read(f.config)
 	if err != nil {
 		return err
@@ -126,12 +136,14 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 		pins = append(p.Fingerprints, fingerprint)
 	}
 	d.Set(yamledit.List(pins), "host", "proxmox", "fingerprints")
+
 	url, own := hostchoice.FindThisNode(ctx)
 	needsNoPin := url != "" && own.Trusted && own.Fingerprint == fingerprint
 	if needsNoPin && len(p.Nodes) == 0 {
 		d.Set(yamledit.Word(url), "host", "proxmox", "url")
 		d.Set("", "host", "proxmox", "fingerprints")
 	}
+
 	a.Say("Changing %s:\n%s\n", f.config, d.Difference())
 	return d.Write()
 }

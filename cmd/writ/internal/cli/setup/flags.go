@@ -45,6 +45,7 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 		_, err := a.YesOrNo(ctx, false, name, value, "", false)
 		return err
 	}
+
 	return cmp.Or(
 		checkFlag("person", f.person, checkName),
 		checkVMIDs(f.vmids),
@@ -73,6 +74,7 @@ func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 			return console.Usagef("--key: %w", err)
 		}
 	}
+
 	f.amends = f.hasAnswers() && isSetUp(f.config)
 	if !f.hasLogin() && !f.amends && !a.CanAsk() {
 		return errNoPassword(f.admin)
@@ -81,6 +83,7 @@ func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 	if needsMailPassword && f.noticesSecret == "" && !f.asks(a.Console) {
 		return console.Usagef("--notices-secret-file must hold the password of %s", f.mailUser)
 	}
+
 	readNoticesSecret := files.ReadSecret
 	if to, _ := parseRecipient(f.notices); strings.Contains(to, "://") {
 		readNoticesSecret = files.ReadToken
@@ -112,6 +115,7 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 	if err != nil {
 		c = new(config.Config) // setupFiles creates it, or reports the error
 	}
+
 	if f.certificate != "" {
 		if f.route, err = (&guide{app: a, f: *f, conf: c}).askRoute(ctx, ""); err != nil {
 			return err
@@ -121,6 +125,7 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 	if f.pagePort != 0 && f.route == nil && !asksForRoute {
 		return errPagePortAlone
 	}
+
 	r := cmp.Or(f.route, &pageRoute{listen: loopback})
 	if f.pagePort != 0 {
 		if _, err := choosePort("page-port", f.pagePort, r.listen, c.Listen, pagePort, 0); err != nil {
@@ -133,6 +138,7 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 			return err
 		}
 	}
+
 	if port, _, _ := parseEvents(f.events); port != 0 {
 		if _, err := choosePort("events", port, r.listen, c.Serve.EventsListen, eventsPort, 0); err != nil {
 			return err
@@ -175,6 +181,7 @@ func whyNotEnrolled(p *config.PolicyFile, f setupFlags) op.Obstacle {
 		}
 		return op.Becausef("--person: setup only enrols the first person. To add %[1]s, run writ invite %[1]s", f.person)
 	}
+
 	same := func(k gate.Key) bool {
 		enrolled, _ := config.ParseKey(k)
 		return enrolled.Fingerprint == key.Fingerprint
@@ -188,6 +195,7 @@ func whyNotEnrolled(p *config.PolicyFile, f setupFlags) op.Obstacle {
 			return op.Becausef("--key: this key belongs to %s, so it was not added for %s", name, f.person)
 		}
 	}
+
 	warning := fmt.Sprintf("--key: setup only enrols the first person, so the key was not added. "+
 		"Add this line to the keys of %s in %s, and reload the service:\n\n  - {key: %q, format: %s}\n",
 		cmp.Or(f.person, "its owner"), p.Path, line, signedop.SSH)

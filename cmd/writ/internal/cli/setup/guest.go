@@ -52,12 +52,14 @@ func (a *app) removeFirstGuest(
 	if err != nil || vmid == 0 {
 		return false, err
 	}
+
 	if !yes {
 		question := fmt.Sprintf("Setup made the virtual machine %d, %s. Destroy it?", vmid, firstGuest)
 		if ok, err := a.Confirm(ctx, question); err != nil || !ok {
 			return true, err
 		}
 	}
+
 	// Check last, because people may have used it, or its number, since. A guest that takes the number between this and
 	// the next request is still locked by its creation, or so new that nothing on it can be lost.
 	d, there, err := host.reader.DescribeGuest(ctx, vmid)
@@ -69,6 +71,7 @@ func (a *app) removeFirstGuest(
 		a.Say("The virtual machine %d, %s, stays: it was changed, or is running.", vmid, firstGuest)
 		return true, nil
 	}
+
 	var task string
 	if err := host.Do(ctx, http.MethodDelete, "/nodes/"+node+"/qemu/"+strconv.Itoa(vmid), nil, &task); err != nil {
 		return true, err
@@ -77,6 +80,7 @@ func (a *app) removeFirstGuest(
 		return true, err
 	}
 	a.Say("Destroyed the virtual machine %d, %s.", vmid, firstGuest)
+
 	upid, err := api.ParseUPID(task)
 	if err != nil {
 		return true, err
@@ -92,14 +96,16 @@ func (a *app) makeFirstGuest(ctx context.Context, host *setupSession) (int, erro
 	if vmid, _, err := findFirstGuest(ctx, host); err != nil || vmid != 0 {
 		return vmid, err
 	}
+
 	nodes, err := host.reader.Typed().Members(ctx)
 	if err != nil {
 		return 0, err
 	}
-	at := slices.IndexFunc(nodes, func(n *api.NodeStatus) bool { return n.Local == 1 }) // whose address is known
+	at := slices.IndexFunc(nodes, func(n *api.NodeStatus) bool { return n.Local == 1 }) // this node's address is known
 	if at < 0 {
 		return 0, errors.New("the host doesn't say which node it is")
 	}
+
 	vmid, err := host.reader.Typed().NextID(ctx)
 	if err != nil {
 		return 0, err
@@ -113,6 +119,7 @@ func (a *app) makeFirstGuest(ctx context.Context, host *setupSession) (int, erro
 	if err := host.await(ctx, nodes[at].Name, task); err != nil {
 		return 0, err
 	}
+
 	a.Say("Made the virtual machine %d, %s, without a disk.", vmid, firstGuest)
 	return vmid, nil
 }

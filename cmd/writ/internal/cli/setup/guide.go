@@ -92,6 +92,7 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 	if g.policy, err = openPolicy(ctx, c, f.policy); err != nil {
 		return err
 	}
+
 	g.fresh = g.policy.isEmpty()
 	g.brief = g.fresh && g.asks
 	g.f.amends = f.amends && !g.fresh
@@ -117,16 +118,19 @@ func (g *guide) run(ctx context.Context) (err error) {
 	if err := g.findSelf(ctx, g.login.session); err != nil {
 		return err
 	}
+
 	g.blank.config, g.blank.policy = g.config.Text, g.policy.Text
 	if err := g.ask(ctx); err != nil {
 		return err
 	}
+
 	r := setupResult{Config: g.f.config, Policy: g.policy.Path, Next: []string{}}
 	changed, err := g.change(ctx, &r)
 	if err != nil {
 		return err
 	}
 	g.login.leave()
+
 	if changed {
 		if err := g.bringUp(ctx, &r); err != nil {
 			return err
@@ -134,6 +138,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 	} else if err := g.diagnose(ctx); err != nil {
 		return err
 	}
+
 	if g.conf.Serve.ProxmoxListen != "" {
 		r.Gateway = g.conf.Host.Proxmox.WebURL
 	}
@@ -142,6 +147,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	if g.needsManualStart(ctx, changed) {
 		r.Next = startCommands(g.f)
 	}
@@ -154,6 +160,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 	if r.Gateway == "" && r.Guest != 0 {
 		r.Next = append(r.Next, firstRequest(r.Guest, privateKey(g.key))...)
 	}
+
 	ignored, err := g.warnOfIgnoredFlags(g.conf, g.f)
 	if err != nil {
 		return err
@@ -197,6 +204,7 @@ func (g *guide) ask(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if g.policy.Changed() && !g.needsPasskey {
 		if err := g.policy.Check(); err != nil {
 			return err
@@ -261,6 +269,7 @@ func (g *guide) agree(ctx context.Context) (p plan, changes bool, err error) {
 			return p, false, err
 		}
 	}
+
 	if g.systemd || g.reloads || g.startsHere() {
 		if err := g.policy.AgreeToDraft(ctx, g.Console, g.asks); err != nil {
 			return p, false, err
@@ -269,6 +278,7 @@ func (g *guide) agree(ctx context.Context) (p plan, changes bool, err error) {
 			return p, false, err
 		}
 	}
+
 	if g.f.yes || g.brief {
 		return p, true, nil
 	}
@@ -331,18 +341,21 @@ func (g *guide) showFiles(effect policychange.Effect) {
 	}
 	effect.Print(g.Err)
 	g.showClicks()
+
 	if g.needsPasskey {
 		g.Say("\nThe passkey of %s will be added once you have made it.", g.person)
 	}
 	if g.newKey != nil {
 		g.Say("\nThe new key of %s will be written to %s.", g.person, g.newKey.path)
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(g.secrets)) {
 		g.Say("\nThe secret for notices will be written to %s.", path)
 	}
 	for _, path := range slices.Sorted(maps.Keys(g.eventFiles)) {
 		g.Say("\nA new secret for the event stream will be written to %s.", path)
 	}
+
 	if r := g.route; r != nil && r.source != nil {
 		g.Say("\nThe certificate for %s will be copied to %s.", r.name, filepath.Join(filepath.Dir(g.f.config), pagecert.CopyName))
 	}

@@ -29,6 +29,7 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
+
 	maps.Copy(g.secrets, g.eventFiles)
 	for path, secret := range g.secrets {
 		if filepath.Base(filepath.Dir(path)) == credentialsFolder { // systemd passes these on
@@ -40,6 +41,7 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
+
 	if r := g.route; r != nil && r.source != nil {
 		if err := r.source.Write(folder); err != nil { // first, because it marks the copy as setup's
 			return err
@@ -48,6 +50,7 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
+
 	if err := g.config.Write(); err != nil {
 		return err
 	}
@@ -57,10 +60,11 @@ func (g *guide) writeFiles() (err error) {
 			return err
 		}
 	}
+
 	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
 		return err
 	}
-	if g.route != nil && files.Missing(g.conf.TokensFile) { // doctor takes a missing file for a wrong path
+	if g.route != nil && files.Missing(g.conf.TokensFile) { // doctor would report a missing file as a wrong path
 		err = g.conf.ChangeTokens(func(*config.TokensFile) error { return nil })
 	}
 	if err != nil || g.needsPasskey {
@@ -83,11 +87,13 @@ func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 		}
 		g.Say("Warning: %v.", err) // such as at a standby
 	}
+
 	stop, err := g.start(ctx)
 	if err != nil {
 		return err
 	}
 	defer stop()
+
 	page := g.conf.Serve.LinkedPage()
 	if g.service != nil && page != "" && (g.route != nil || g.needsPasskey) { // only a route says which certificate to expect
 		if err := g.checkPage(ctx); err != nil {
@@ -97,12 +103,14 @@ func (g *guide) bringUp(ctx context.Context, r *setupResult) error {
 			g.Say("The page answers at %s.", page)
 		}
 	}
+
 	if err := g.applyClicks(ctx, r); err != nil {
 		return err
 	}
 	if err := g.enrol(ctx); err != nil {
 		return err
 	}
+
 	pageNotStarted := g.service == nil && g.route != nil
 	if pageNotStarted || len(g.warnings) > 0 { // doctor would miss the page, or repeat a warning
 		return nil
@@ -145,6 +153,7 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	if len(r.Warnings) == 0 && !changed {
 		headline = "Nothing needs to change."
 	}
+
 	if r := g.route; r != nil && r.source != nil && !g.systemd {
 		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n"+
 			"  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
@@ -153,6 +162,7 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	if opensPorts && (!g.brief || !g.portsOpen) {
 		printFirewall(w, g.conf)
 	}
+
 	if r.InForce != nil || r.File != "" {
 		fmt.Fprintln(w)
 		r.Result.Text(w)
@@ -162,6 +172,7 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	} else {
 		fmt.Fprintf(w, "\n%s Next:\n\n  %s\n", headline, strings.Join(r.Next, "\n  "))
 	}
+
 	switch {
 	case r.Gateway != "" && r.Guest != 0:
 		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
@@ -177,10 +188,12 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	case r.Guest != 0:
 		fmt.Fprintf(w, firstGuestText, r.Guest)
 	}
+
 	if r.Events != "" {
 		fmt.Fprintf(w, "\nSubscribers connect with this. Keep it secret, because they can read everything:\n\n  %s\n", r.Events)
 		fmt.Fprintln(w, "\nFor KurrentDB's clients, begin it with kurrentdb:// instead.")
 	}
+
 	forApprovers := func(n config.Notify) bool { return n.Name != auditorName }
 	if g.fresh && !slices.ContainsFunc(g.conf.Notify, forApprovers) && g.f.start == "" {
 		fmt.Fprintf(w, "\nTo get notices, name the app ntfy or a mail address:\n\n  %s\n", g.command("--notices ntfy"))

@@ -47,6 +47,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 	}
 	trust := trustfiles.ForAdministrator(c)
 	conf := trust.TLSAt(hosttrust.AddressOf(p.URL))
+
 	signOut := func() {}
 	var secret api.Secret
 	id := f.adminToken
@@ -69,6 +70,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		id, secret = token.ID, token.Secret
 		signOut = token.Remove
 	}
+
 	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints, TLSAt: trust.TLSAt}
 	as.Dial = localenv.Dial
 	reader, err := proxmox.New(as, nil)
@@ -76,6 +78,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		signOut()
 		return nil, nil, err
 	}
+
 	leave = func() {
 		reader.Close()
 		signOut()
@@ -159,10 +162,12 @@ func (a *app) hostSteps(
 		return nil, err
 	}
 	defer service.Close()
+
 	have, err := host.access(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	classes := checkup.ReachOf(policy)
 	had := service.Access.HasWipeRightsIn(have)
 	wipes, err := a.YesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
@@ -176,6 +181,7 @@ func (a *app) hostSteps(
 	if wipes && !had {
 		a.Say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
 	}
+
 	steps, err := lostToken(c.Host.Proxmox, have)
 	if err != nil {
 		return nil, err

@@ -90,6 +90,7 @@ services can share it: one leads, the others stand by.`,
 			if err := console.NotEmpty(cmd, "pvesim", "key", "recycle-bin"); err != nil {
 				return err
 			}
+
 			m, err := a.initialize(cmd.Context(), dir, f)
 			if err != nil {
 				return err
@@ -97,6 +98,7 @@ services can share it: one leads, the others stand by.`,
 			return a.Show(m, m.text)
 		},
 	}
+
 	cmd.Flags().StringVar(&f.db.Connection, "eventstoredb", "",
 		"make the ledger in this KurrentDB (EventStoreDB): kurrentdb://node:2113?tlsCAFile=ca.crt")
 	cmd.Flags().StringVar(&f.db.Username, "eventstoredb-username", "", "user name for that database")

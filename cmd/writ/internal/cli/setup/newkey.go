@@ -36,6 +36,7 @@ func (g *guide) planKey(ctx context.Context) error {
 	if err := files.CheckNew(path, g.key); err != nil {
 		return err
 	}
+
 	if g.passphrase == nil {
 		typed, err := g.askPassphrase(ctx)
 		if err != nil {
@@ -47,6 +48,7 @@ func (g *guide) planKey(ctx context.Context) error {
 			g.explain("To add a passphrase later: ssh-keygen -p -f %s", files.ShellQuote(path))
 		}
 	}
+
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -55,6 +57,7 @@ func (g *guide) planKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	g.newKey = &newKey{path: path, line: line, private: private, passphrase: *g.passphrase}
 	g.policy.AddKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return nil

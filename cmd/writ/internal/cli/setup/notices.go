@@ -37,6 +37,7 @@ func (g *guide) askNotices(ctx context.Context) error {
 	if g.f.notices == "" && !g.prompts("notices") {
 		return nil
 	}
+
 	if g.f.notices == "" {
 		g.Say("%s", noticesText)
 	}
@@ -49,6 +50,7 @@ func (g *guide) askNotices(ctx context.Context) error {
 		return err
 	}
 	g.f.notices = to
+
 	entry := ""
 	if strings.Contains(to, "://") {
 		entry, err = g.ntfyEntry(to)
@@ -135,6 +137,7 @@ func (g *guide) mailEntry(ctx context.Context, name, to string) (string, error) 
 		return "", err
 	}
 	g.f.mailServer = server
+
 	user := g.f.mailUser
 	if user == "" && g.asks && !strings.HasPrefix(server, "localhost:") {
 		if user, err = g.Ask(ctx, "User name at that server", none); err != nil {
@@ -142,6 +145,7 @@ func (g *guide) mailEntry(ctx context.Context, name, to string) (string, error) 
 		}
 		g.f.mailUser = user
 	}
+
 	from := to // servers mostly reject senders of other domains
 	if strings.Contains(user, "@") {
 		from = user
@@ -151,6 +155,7 @@ func (g *guide) mailEntry(ctx context.Context, name, to string) (string, error) 
 	if user == "" || user == none {
 		return entry, nil
 	}
+
 	if g.mailPassword == nil {
 		g.mailPassword, err = g.askMailPassword(ctx, user)
 	}
@@ -206,12 +211,14 @@ func (g *guide) sendTestNotice(ctx context.Context) (err error) {
 		return err
 	}
 	c.Notify = slices.DeleteFunc(c.Notify, func(n config.Notify) bool { return !slices.Contains(g.untested, n.Name) })
+
 	// The new secrets aren't in their files yet. Only this user can read the folder.
 	folder, err := os.MkdirTemp("", "writ-setup-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+
 	for path, secret := range g.secrets {
 		staged := filepath.Join(folder, filepath.Base(path))
 		if err := files.WriteNew(staged, []byte(secret+"\n"), 0o600); err != nil {
@@ -225,6 +232,7 @@ func (g *guide) sendTestNotice(ctx context.Context) (err error) {
 			}
 		}
 	}
+
 	recipients, err := c.Recipients(g.Now)
 	for _, r := range recipients {
 		err = errors.Join(err, r.Send(ctx, notice.OfTest(c.Agent, r.Name, g.Now()), c.Serve.LinkedPage()))

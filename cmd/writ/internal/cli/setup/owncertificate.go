@@ -37,6 +37,7 @@ func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	// The certificate names localhost, the node, and then the node with its domain if it has one.
 	if names := pair.Leaf.DNSNames; len(names) > 0 {
 		source.Name = cmp.Or(g.f.name, names[len(names)-1])
@@ -46,6 +47,7 @@ func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {
 		return nil, err
 	}
 	r.own = true
+
 	// The certificate may be older than the node's present address.
 	if i := slices.IndexFunc(pair.Leaf.IPAddresses, isOwnAddress); i >= 0 {
 		r.nodeIP = pair.Leaf.IPAddresses[i].String()

@@ -73,6 +73,7 @@ func (g *guide) askPage(ctx context.Context) error {
 		} else {
 			g.f.certificate = usual
 		}
+
 		var err error
 		if r, err = g.askRoute(ctx, usual); err != nil && g.f.certificate != "" && ctx.Err() == nil { // the default has failed
 			g.Say("%v\n%s", err, routesText)
@@ -84,6 +85,7 @@ func (g *guide) askPage(ctx context.Context) error {
 		}
 		g.f.certificate, g.f.route = cmp.Or(g.f.certificate, unchanged), r
 	}
+
 	if r == nil {
 		return g.askGatewayOnly()
 	}
@@ -240,6 +242,7 @@ func (g *guide) certificateRoute(ctx context.Context, source pagecert.Source) (*
 	if len(pair.Leaf.DNSNames) == 0 {
 		return nil, errors.New("the certificate has no DNS name (subjectAltName), and browsers make no passkeys without one")
 	}
+
 	name := cmp.Or(source.Name, g.f.name)
 	if current := config.HostOf(g.conf.Serve.URL); name == "" && current != "" && pair.Leaf.VerifyHostname(current) == nil {
 		name = current
@@ -254,6 +257,7 @@ func (g *guide) certificateRoute(ctx context.Context, source pagecert.Source) (*
 			return nil, err
 		}
 	}
+
 	source.Name = name
 	return &pageRoute{listen: "0.0.0.0", name: name, source: &source, pair: pair}, pagecert.Check(pair, name, g.Now())
 }
@@ -295,6 +299,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	if g.fresh && c.Serve.URL == "" && listens == config.DefaultListen {
 		listens = "" // only the template's default
 	}
+
 	port, err := choosePort("page-port", g.f.pagePort, r.listen, listens, pagePort, 0)
 	if err != nil {
 		return err
@@ -303,6 +308,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	if err != nil {
 		return err
 	}
+
 	scheme, certificate := "http", ""
 	if r.source != nil {
 		scheme, certificate = "https", "cert_file: "+pagecert.CopyName+"\nkey_file: "+pagecert.CopyName
@@ -332,9 +338,11 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		g.Say("Warning: this machine doesn't trust the certificate. Phones only make a passkey\n" +
 			"if the file has the whole chain, and they trust its authority.")
 	}
+
 	if err := g.checkNewAddress(ctx, page); err != nil {
 		return err
 	}
+
 	g.route = r
 	g.config.Set(yamledit.Word(net.JoinHostPort(r.listen, strconv.Itoa(port))), "listen")
 	g.config.Set(certificate, "tls")
@@ -343,6 +351,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	g.config.Set(yamledit.Word(net.JoinHostPort(r.listen, strconv.Itoa(secondPort))), "serve", "proxmox_listen")
 	g.config.Set("", "serve", "proxmox_tls")
 	g.config.Set(yamledit.Word(gateway), "host", "proxmox", "web_url")
+
 	if c.TokensFile == "" {
 		g.config.Set(yamledit.Word(filepath.Join(filepath.Dir(c.Store.Views), "tokens.yaml")), "tokens_file")
 		if !g.fresh && !c.AuthenticatesCallers() {

@@ -26,10 +26,12 @@ func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (
 		a.Say("The policy %s names people or roles already and stays as it is.", path)
 		return privateKey(f.key), nil
 	}
+
 	key, err := a.publicKey(ctx, f.key, "")
 	if err != nil {
 		return "", err
 	}
+
 	name := f.person
 	if name == "" && a.CanAsk() {
 		usual := currentUserName()
@@ -41,6 +43,7 @@ func (a *app) setupPolicy(ctx context.Context, c *config.Config, f setupFlags) (
 			return "", err
 		}
 	}
+
 	person, err := readFirstPerson(name, key, f.vmids)
 	if err != nil {
 		return "", err

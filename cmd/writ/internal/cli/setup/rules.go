@@ -78,6 +78,7 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	if stay == p.recycleBin() {
 		return
 	}
+
 	role := p.Document().Roles[everydayRole]
 	for i, rule := range role.Allow {
 		if !ownerrole.Destroys(rule) {
@@ -91,15 +92,18 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 			p.Set("", "roles", everydayRole, "allow", i, key)
 		}
 	}
+
 	roles := p.Document().Roles
 	if !slices.ContainsFunc(roles[everydayRole].Allow, func(r gate.Rule) bool { return r.Standing || r.StandingUndo }) {
 		p.Set("", "roles", everydayRole, "max_standing_lifetime")
 	}
+
 	_, taken := roles[ownerRole]
 	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), ownerrole.DestroysAtOnce) {
 		return
 	}
-	// The same people, with the same demands, could destroy these guests at once before.
+
+	// The new role adds no power: the same people could already destroy these guests at once, under the same requirements.
 	owner := fmt.Sprintf("# Empties the recycle bin: it destroys guests at once.\n"+
 		"holders: %s\nquorum: %d\nrequester_counts: %t\nmax_lifetime: %s",
 		yamledit.List(role.Holders), role.Quorum, role.RequesterCounts, role.MaxLifetime)
@@ -109,6 +113,7 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 	if role.OffWeb > 0 {
 		owner += "\noff_web: " + strconv.Itoa(role.OffWeb)
 	}
+
 	p.Set(owner, "roles", ownerRole)
 	for _, rule := range role.Allow {
 		if ownerrole.Destroys(rule) {
@@ -155,6 +160,7 @@ func (p policyDraft) gaps() []gap {
 	if !found {
 		return nil
 	}
+
 	doc := p.Document()
 	covered := make(map[op.Class][]string) // with their storages
 	for _, role := range doc.Roles {
@@ -164,6 +170,7 @@ func (p policyDraft) gaps() []gap {
 			}
 		}
 	}
+
 	everywhere := ownerrole.CoversAllGuests(like)
 	var gaps []gap
 	for _, c := range op.Classes() {
@@ -193,6 +200,7 @@ func (p policyDraft) gaps() []gap {
 				continue
 			}
 		}
+
 		i := slices.IndexFunc(gaps, func(o gap) bool {
 			return o.role == g.role && ownerrole.OnText(o.rule.On) == ownerrole.OnText(g.rule.On)
 		})

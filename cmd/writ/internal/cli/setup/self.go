@@ -46,6 +46,7 @@ func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 	if !needsSearch || thisnode.IsNode() {
 		return nil
 	}
+
 	g.Say("Looking for this machine among the guests.")
 	var found []string
 	devices, err := net.Interfaces()
@@ -60,6 +61,7 @@ func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 		}
 		found = []string{named}
 	}
+
 	if len(found) == 0 {
 		g.Say("It is none of them.")
 		return nil

@@ -100,6 +100,7 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.wipeRights, "wipe-rights", "",
 		"whether writ gets the rights to wipe pools, which are nearly an administrator's: "+
 			"yes or no (default: unchanged, at first no)")
+
 	fl.StringVar(&f.certificate, "certificate", "",
 		"turn on page and gateway, with a certificate from: tailscale, node, own, a file, a proxy's https:// address, or none")
 	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
@@ -109,6 +110,7 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.IntVar(&f.pagePort, "page-port", 0, "port of the page (default: the first free one from 7420)")
 	fl.IntVar(&f.gatewayPort, "gateway-port", 0, "port of the gateway (default: the first free one from 8006)")
 	fl.BoolVar(&f.renew, "renew-certificate", false, "only renew the service's copy of the certificate, as a package's timer does")
+
 	fl.StringVar(&f.notices, "notices", "", "where notices go: ntfy, the address of an ntfy topic, a mail address, or none")
 	fl.StringVar(&f.seals, "seals", "", "mail address of an auditor, who gets the daily seal and changes of the policy, or none")
 	fl.StringVar(&f.events, "events", "", "turn on the event stream for EventStoreDB clients, and print how to connect: yes, a port, or no")
@@ -182,6 +184,7 @@ func newSetupCmd(a *app) *cobra.Command {
 			if err := a.checkAnswers(cmd.Context(), f); err != nil {
 				return err
 			}
+
 			if f.renew {
 				return a.renewCertificate(cmd.Context(), f.config)
 			}
@@ -191,6 +194,7 @@ func newSetupCmd(a *app) *cobra.Command {
 			return a.setup(cmd.Context(), f)
 		},
 	}
+
 	fl := cmd.Flags()
 	fl.StringVar(&f.config, "config", config.DefaultPath(),
 		"configuration file, created if it doesn't exist; $"+config.PathVariable+" changes the default")
@@ -227,6 +231,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 	if err := a.checkFlags(ctx, &f); err != nil {
 		return err
 	}
+
 	login := &hostLogin{app: a, f: f}
 	defer login.leave()
 	if err := a.setupFiles(ctx, f, login); err != nil {
@@ -236,6 +241,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 	if err != nil {
 		return err
 	}
+
 	// A secret that this user may not read is not lost, and must not be replaced at the host.
 	_, unread := pvehost.Settings(c)
 	for _, e := range unread {
@@ -243,13 +249,16 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 			return e
 		}
 	}
+
 	if f.guided(a.Console) {
 		return a.guideThrough(ctx, c, f, login)
 	}
+
 	key, err := a.setupPolicy(ctx, c, f)
 	if err != nil {
 		return err
 	}
+
 	r := setupResult{Config: f.config, Policy: c.Policy.Path}
 	host, err := login.at(ctx, c)
 	if err != nil {
@@ -267,6 +276,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 		}
 	}
 	login.leave()
+
 	if err := doctor.Run(ctx, a.Console, doctor.Options{Config: f.config}); err != nil {
 		return err
 	}

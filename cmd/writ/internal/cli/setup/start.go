@@ -61,6 +61,7 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 	default:
 		return stop, nil
 	}
+
 	if g.service, err = apiclient.Local(g.conf); err == nil {
 		err = g.service.AwaitReady(ctx)
 	}
@@ -84,6 +85,7 @@ func isRunning(ctx context.Context, conf *config.Config) bool {
 func (g *guide) checkPage(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: localenv.Dial}
 	if r := g.route; r != nil && r.source != nil && !trusted(r.pair, g.Now()) { // people were warned of that already
 		transport.TLSClientConfig = &tls.Config{RootCAs: chainOf(r.pair), MinVersion: tls.VersionTLS12}
@@ -95,6 +97,7 @@ func (g *guide) checkPage(ctx context.Context) error {
 			return new(net.Dialer).DialContext(ctx, network, g.conf.Listen)
 		}
 	}
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.conf.Serve.URL+"/readyz", nil)
 	if err != nil {
 		return err
@@ -104,6 +107,7 @@ func (g *guide) checkPage(ctx context.Context) error {
 		return err
 	}
 	defer resp.Body.Close()
+
 	var ready httpapi.Readiness
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<16)).Decode(&ready); err != nil || len(ready.Checks) == 0 {
 		return fmt.Errorf("another program answers there (%s)", resp.Status)

@@ -39,6 +39,7 @@ func (g *guide) settings() []setting {
 	if t := g.clicks.terms; t != nil {
 		empties = fmt.Sprintf("itself, for clicks of %s: %d a day, for a year", t.Client, standingpreset.PerDay)
 	}
+
 	all := []setting{
 		{"person", "Name", g.person + ", who approves alone", func() { f.person = "" }},
 		{"recycle-bin", "Recycle bin", bin, func() { f.recycleBin, f.emptyBin, g.emptyBin = "", "", "" }},
@@ -48,6 +49,7 @@ func (g *guide) settings() []setting {
 		{"notices", "Notices", cmp.Or(f.notices, none), func() { f.notices, f.mailServer, f.mailUser, g.mailPassword = "", "", "", nil }},
 		{"key", "Your key", g.describeKey(), func() { f.key, g.keyAnswer, g.passphrase = "", "", nil }},
 	}
+
 	return slices.DeleteFunc(all, func(s setting) bool {
 		runsElsewhere := f.start != "" && (s.flag == "certificate" || s.flag == "notices")
 		return runsElsewhere || (s.flag == "empty-bin" && g.whyNoOrderForClicks().Exists())
@@ -105,6 +107,7 @@ func (g *guide) showSummary(p plan) {
 		g.Say("  %d  %-13s %s", i+1, s.label, s.value)
 	}
 	g.Say("")
+
 	line := func(label, value string) { g.Say("     %-13s %s", label, value) }
 	if c, err := g.loadDraft(); err == nil && c.Serve.ProxmoxListen != "" { // ask has checked the draft
 		line("Page", c.Serve.URL)
@@ -116,6 +119,7 @@ func (g *guide) showSummary(p plan) {
 	if g.f.seals != "" {
 		line("Seals", g.f.seals)
 	}
+
 	var onHost []string
 	if len(p.steps) > 0 {
 		onHost = append(onHost, "writ's own users, roles and token")
@@ -124,11 +128,13 @@ func (g *guide) showSummary(p plan) {
 		onHost = append(onHost, "a test guest")
 	}
 	line("On the host", cmp.Or(strings.Join(onHost, ", and "), "no change"))
+
 	here := "files in " + filepath.Dir(g.f.config)
 	if g.systemd {
 		here += ", and the service starts"
 	}
 	line("Here", here)
+
 	if e := p.effect; len(e.Weaker)+len(e.Unmet)+len(e.Requests)+len(e.StandingOrders) > 0 || e.MovedTo != "" || g.policy.HasDraft() {
 		e.Print(g.Err) // the ledger of an earlier installation has another policy
 	}

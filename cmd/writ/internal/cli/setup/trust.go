@@ -81,6 +81,7 @@ func newTrustCmd(a *app) *cobra.Command {
 			if err := console.OneOf(cmd, "this-node", "fingerprint"); err != nil {
 				return err
 			}
+
 			c, err := config.Load(f.config, os.Environ())
 			if err != nil {
 				return err
@@ -91,6 +92,7 @@ func newTrustCmd(a *app) *cobra.Command {
 			return a.trust(cmd.Context(), c, f)
 		},
 	}
+
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
 	fl.StringSliceVar(&f.fingerprints, "fingerprint", nil,
@@ -177,10 +179,12 @@ func (r *certificateReview) ask(ctx context.Context, compared []string) error {
 			return fmt.Errorf("--fingerprint: no node shows the certificate %s. Nothing was changed", api.Clip(fingerprint))
 		}
 	}
+
 	for _, s := range r.pending() {
 		if r.acceptVouched(ctx, s) {
 			continue
 		}
+
 		r.Say("The certificate of %s is new, and nothing vouches for it.", nodeLabel(s.Node.Node, s.Address))
 		s.shown.Trusted = false // only the configuration says which authorities count
 		_, err := hostchoice.Confirm(ctx, r.Console, "https://"+s.Address, "", s.shown)
@@ -204,6 +208,7 @@ func (r *certificateReview) record(ctx context.Context, path string) hosttrust.R
 	if r.conf.Host.Proxmox.FollowsRenewals() { // otherwise the file isn't in use, and may be outdated
 		record, _ = trustfiles.ReadRecord(path) // a damaged file trusts nothing, and is replaced
 	}
+
 	for _, s := range r.nodes {
 		if !s.accepted {
 			continue
@@ -217,6 +222,7 @@ func (r *certificateReview) record(ctx context.Context, path string) hosttrust.R
 		}
 		record.Authority = cmp.Or(authority, record.Authority)
 	}
+
 	for _, s := range r.nodes {
 		if s.accepted {
 			record.Accept(s.Node, s.shown.Chain)
@@ -272,6 +278,7 @@ func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
 	if err != nil {
 		return err
 	}
+
 	r := a.reviewCertificates(ctx, c)
 	if len(r.nodes) == 0 {
 		return fmt.Errorf("%s is plain HTTP, which has no certificate", c.Host.Proxmox.URL)
@@ -279,6 +286,7 @@ func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
 	if err := r.ask(ctx, f.fingerprints); err != nil {
 		return err
 	}
+
 	// A configuration only changes its kind of trust if its main node works afterwards.
 	changes := r.nodes[0].accepted
 	if c.Host.Proxmox.FollowsRenewals() {
@@ -292,6 +300,7 @@ func (a *app) trust(ctx context.Context, c *config.Config, f trustFlags) error {
 			return err
 		}
 	}
+
 	result, all := r.result()
 	return a.ShowCheck(result, all, result.text)
 }
@@ -348,17 +357,19 @@ func (a *app) recordTrust(ctx context.Context, configPath string, host *setupSes
 	return systemd.EnableTrustTimer(ctx, configPath)
 }
 
-// followMove corrects a configuration that takes this node for another one, as after its files were copied from that node.
+// followMove corrects a configuration that mistakes this node for another, such as after its files were copied from that node.
 func (a *app) followMove(ctx context.Context, c *config.Config, yes bool) (*config.Config, error) {
 	p := c.Host.Proxmox
 	nodes := trustfiles.ForAdministrator(c).Nodes()
 	if len(nodes) == 0 || !hostchoice.IsLoopbackURL(p.URL) || !isOtherNode(c, nodes[0].Node) {
 		return c, nil
 	}
+
 	shown, _ := api.ShownCertificate(ctx, p.URL) // the review of the certificates reports an error
 	if !hostchoice.IsThisNode(shown) {
 		return c, nil
 	}
+
 	m, err := hostchoice.PlanMove(ctx, c, p.URL, shown)
 	if err != nil {
 		return nil, err
@@ -370,6 +381,7 @@ func (a *app) followMove(ctx context.Context, c *config.Config, yes bool) (*conf
 			return nil, cmp.Or(err, console.ExitWith(console.ExitFailed))
 		}
 	}
+
 	if c, err = hostchoice.ApplyMove(ctx, a.Console, m); err == nil {
 		a.Say("Changed %s. Restart the service, so that it uses the new addresses.", c.Source)
 	}

@@ -127,9 +127,11 @@ func undoSteps(names hostNames, have *access.Access) []access.Step {
 		isLauncher := who == names.launcher || strings.HasPrefix(who, names.launcher+"!")
 		return isReader || isLauncher
 	}
+
 	if _, there := have.Users[names.launcher]; there {
 		steps = append(steps, access.RemoveUser(names.launcher))
 	}
+
 	// Other ledgers have tokens of the same reader.
 	user, there := have.Users[reader]
 	_, hasToken := user.Tokens[token]
@@ -138,6 +140,7 @@ func undoSteps(names hostNames, have *access.Access) []access.Step {
 		return e.Who == reader && !strings.HasPrefix(e.Role, names.roles)
 	})
 	shared := hasOtherTokens || hasOtherRoles || len(user.Groups) > 0
+
 	switch {
 	case there && !shared:
 		steps = append(steps, access.RemoveUser(reader))
@@ -151,6 +154,7 @@ func undoSteps(names hostNames, have *access.Access) []access.Step {
 			}
 		}
 	}
+
 	for _, role := range slices.Sorted(maps.Keys(have.Roles)) {
 		used := slices.ContainsFunc(have.ACL, func(e access.Entry) bool {
 			return e.Role == role && (e.Kind == "group" || !ours(e.Who))

@@ -39,12 +39,14 @@ func (a *app) sayFirewall(ctx context.Context, c *config.Config, host *proxmox.H
 		}
 		defer host.Close()
 	}
+
 	nodes, err := host.Access.NodeAddresses(ctx)
 	if err != nil {
 		return err
 	}
 	read := firewall.Reader(func(path string, into any) error { return host.ReadCluster(ctx, path, into) })
 	left, err := read.Leftovers(slices.Sorted(maps.Keys(nodes)), c.PublicPorts())
+
 	list := func(rules []firewall.PlacedRule, line, heading string) {
 		if len(rules) == 0 {
 			return
@@ -55,6 +57,7 @@ func (a *app) sayFirewall(ctx context.Context, c *config.Config, host *proxmox.H
 		}
 		a.Say("")
 	}
+
 	// Deleting a rule renumbers the others, so a repeated command would hit the wrong one. Turning a rule off doesn't.
 	list(left.Closing, "  pvesh set %s --enable 0    # %s",
 		"A rule of the firewall closes that port, and can lock you out. First run this as root on a node:")

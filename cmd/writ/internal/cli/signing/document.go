@@ -23,6 +23,7 @@ func (f signFlags) document(now time.Time) (signedop.Document, error) {
 		return signedop.Document{}, console.Usagef(
 			"--class %s: it is benign and is not ordered by a writ: writ submit --class %s", in.Class, in.Class)
 	}
+
 	d := signedop.Document{
 		Version: signedop.Version, Audience: f.audience, Class: in.Class, Target: in.Target, Params: in.Params, Role: f.role,
 		RequestedBy: f.RequestedBy, Reason: f.Reason,
@@ -30,11 +31,13 @@ func (f signFlags) document(now time.Time) (signedop.Document, error) {
 	if d.NotBefore, d.ExpiresAt, err = f.Times(now); err != nil {
 		return signedop.Document{}, err
 	}
+
 	// Without this, the writ would seem newer than a keep that comes before its day. Other writs omit it, so that older
 	// versions can read them.
 	if signed := now.UTC().Truncate(time.Second); signed.Before(d.NotBefore) {
 		d.SignedAt = signed
 	}
+
 	if f.nonce == "" {
 		d.Nonce = writfile.NewNonce()
 		return d, nil
@@ -53,6 +56,7 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 	if !errors.As(err, &bad) {
 		return err
 	}
+
 	hints := map[string]string{
 		"expect.volumes": "--expect-volume ID for each, or --no-volumes",
 		"expect.smbios_uuid": "--expect-smbios-uuid, --expect-vmgenid or --expect-mac; " +
@@ -75,6 +79,7 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 		"requested_by":        "--requested-by",
 		"role":                "--role",
 	}
+
 	hint, ok := hints[bad.Field]
 	readFromHost := f.host.Given() && strings.HasPrefix(bad.Field, "expect.")
 	if !ok || readFromHost {

@@ -50,6 +50,7 @@ func (a *app) showReleased(ctx context.Context, file *writfile.File, configFile 
 		fmt.Fprintf(w, "\n  Warning: the guests that this releases can't be listed: %v\n  Check writ bin before you sign.\n", err)
 		return
 	}
+
 	title := "\n  These guests will be destroyed, unless you keep them with writ keep:\n"
 	for i := range list.Guests {
 		g := &list.Guests[i]
@@ -68,6 +69,7 @@ func (a *app) showReleased(ctx context.Context, file *writfile.File, configFile 
 		fmt.Fprintf(w, "%s    %s, removed by %s: %s\n", title, apiclient.TargetText(g.Target, g.Name), g.AskedBy, when)
 		title = ""
 	}
+
 	if list.Partial || list.Unreadable > 0 {
 		fmt.Fprintln(w, "\n  Warning: this may also release guests that you can't see. Check sudo writ bin before you sign.")
 	}

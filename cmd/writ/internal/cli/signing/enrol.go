@@ -48,6 +48,7 @@ func newEnrolCmd(a *app) *cobra.Command {
 			return f.host.Explain(a.enrol(cmd.Context(), f))
 		},
 	}
+
 	cmd.Flags().IntVar(&f.qemu, "qemu", 0, "VMID of the virtual machine")
 	cmd.Flags().IntVar(&f.lxc, "lxc", 0, "VMID of the container")
 	f.host.Register(cmd)

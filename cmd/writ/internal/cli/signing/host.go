@@ -39,6 +39,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		return nil, err
 	}
 	defer pve.Close()
+
 	if d.Target.Guest != nil {
 		if d.Target.Node, err = pvehost.FindNode(ctx, pve, *d.Target.Guest, f.what.Node); err != nil {
 			return nil, err
@@ -48,6 +49,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		field, cause := op.FieldOf(err)
 		return nil, a.explainMalformed(f, &signedop.MalformedError{Field: field, Why: cause.Error()})
 	}
+
 	seen, err := request.ReadTarget(ctx, pve, d.Intent())
 	var cannot *request.RefusedError
 	switch {
@@ -61,6 +63,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 	case seen.Template:
 		fmt.Fprintf(a.Err, "Note: %s %d is a template.\n", seen.Type, seen.VMID)
 	}
+
 	d.Target.Node = seen.Node
 	d.Expect = signedop.ExpectSeen(d.Intent(), seen, f.strict)
 	if f.plan {
@@ -71,6 +74,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		writfile.PlanGaps(console.SafeWriter{W: a.Err},
 			append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
+
 	obstacles := host.Unmet(d.Intent(), *d, seen)
 	if postDated := !d.SignedAt.IsZero(); postDated { // a file can't prove which unread guests its signers were shown
 		obstacles = append(obstacles, host.UnshownUnread(*d, seen, nil)...)
@@ -86,11 +90,13 @@ func findGuest(ctx context.Context, from pvehost.Flags, what *writfile.Flags, ar
 	if !from.Given() {
 		return console.Usagef("%q can't be looked up without the host: name the guest with --qemu VMID or --lxc VMID", args[0])
 	}
+
 	pve, err := from.Open()
 	if err != nil {
 		return err
 	}
 	defer pve.Close()
+
 	listed, err := pve.NamedGuests(ctx)
 	if err != nil {
 		return from.Explain(err)
@@ -99,6 +105,7 @@ func findGuest(ctx context.Context, from pvehost.Flags, what *writfile.Flags, ar
 	for i, g := range listed {
 		all[i] = writfile.NamedGuest{Guest: g.Guest, Name: g.Name}
 	}
+
 	g, err := writfile.FindGuestOnHost(all, args[0], func(vmid int) (string, error) {
 		now, _, err := pve.DescribeGuest(ctx, vmid)
 		return now.Seen.Name, err

@@ -71,6 +71,7 @@ that its signers saw. The exit code is 1 if the gate refuses.`,
 			return a.inspect(args[0], f)
 		},
 	}
+
 	fl := cmd.Flags()
 	fl.StringVar(&f.policy, "policy", "", "policy file to verify it by")
 	fl.StringVar(&f.at, "at", "", "with --policy: decide as of this time, such as 2026-11-23T09:00:00Z (default: now)")
@@ -86,10 +87,12 @@ func (a *app) inspect(path string, f inspectFlags) error {
 			return err
 		}
 	}
+
 	file, err := writfile.ReadFile(path)
 	if err != nil {
 		return err
 	}
+
 	v := inspection{
 		File: path, SHA256: file.Digest(), Bytes: len(file.Raw), Warning: notVerified, Signatures: []writfile.Signature{}, of: file,
 	}
@@ -106,6 +109,7 @@ func (a *app) inspect(path string, f inspectFlags) error {
 	for _, s := range file.Signatures() {
 		v.Signatures = append(v.Signatures, writfile.Signature{Key: s.KeyID})
 	}
+
 	if f.policy != "" {
 		if err := v.verify(now, f); err != nil {
 			return err
@@ -120,12 +124,14 @@ func (v *inspection) verify(now time.Time, f inspectFlags) error {
 	if err != nil {
 		return err
 	}
+
 	audience := cmp.Or(f.audience, v.of.Terms().Audience)
 	agent, ledger, ok := strings.Cut(audience, "/")
 	if !ok {
 		return console.Usagef("--audience: %q is not agent/ledger, as writ init printed it", audience)
 	}
 	site := gate.Site{Agent: agent, Ledger: ledger}
+
 	v.Decision = &decisionView{At: now, Policy: f.policy, Audience: f.audience}
 	said := func(accepted bool, r gate.Reason, detail string) {
 		v.Verified = accepted
@@ -147,10 +153,12 @@ func (v *inspection) verify(now time.Time, f inspectFlags) error {
 		d := gate.EndFreeze(now, policy, site, v.of.Unfreeze)
 		said(d.Accepted(), d.Reason, d.Detail)
 	}
+
 	v.Decision.Accepted = v.Verified
 	if v.Verified {
 		v.Warning = ""
 	}
+
 	v.Signatures = writfile.CheckSignatures(now, policy, v.of)
 	if warning := policy.Document().WarnAboutRequester(v.of.Terms().RequestedBy); warning != nil {
 		v.Warnings = []string{warning.Error()}
@@ -165,6 +173,7 @@ func (v inspection) text(w io.Writer, now time.Time) {
 	fmt.Fprintf(w, "%s %s:\n\n", v.File, v.of.Verb())
 	v.of.Describe(w, now)
 	fmt.Fprintf(w, "  %-13s %s\n  %-13s %s\n", "Nonce", string(v.of.Nonce()), "SHA-256", v.SHA256)
+
 	if len(v.Signatures) == 0 {
 		fmt.Fprint(w, "\nSignatures: none\n")
 	} else {
@@ -180,6 +189,7 @@ func (v inspection) text(w io.Writer, now time.Time) {
 			fmt.Fprintf(w, "  - %s: does not count: %s\n", s.Key, s.Note)
 		}
 	}
+
 	d := v.Decision
 	defer console.PrintWarnings(w, v.Warnings)
 	switch {

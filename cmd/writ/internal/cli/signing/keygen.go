@@ -53,6 +53,7 @@ people, raw (64 bytes) suits programs in languages without SSH signatures.`,
 			if err := console.OneOf(cmd, "passphrase-file", "no-passphrase"); err != nil {
 				return err
 			}
+
 			made, err := a.makeKey(cmd.Context(), f)
 			if err != nil {
 				return err
@@ -60,6 +61,7 @@ people, raw (64 bytes) suits programs in languages without SSH signatures.`,
 			return a.Show(made, made.text)
 		},
 	}
+
 	fl := cmd.Flags()
 	fl.StringVarP(&f.out, "out", "o", "", "file for the private key (required)")
 	fl.StringVar(&f.format, "format", "ssh", "how the key signs: ssh or raw")
@@ -150,6 +152,7 @@ func (a *app) newPassphrase(ctx context.Context, f keygenFlags) ([]byte, error) 
 		return nil, console.Usagef("standard input is not a terminal, so the passphrase can't be typed: " +
 			"use --passphrase-file or --no-passphrase")
 	}
+
 	first, err := a.AskSecret(ctx, "Passphrase for the new key (empty for none): ")
 	if err != nil {
 		return nil, err

@@ -49,6 +49,7 @@ func newPlanCmd(a *app) *cobra.Command {
 			if err := from.Check(cmd); err != nil {
 				return err
 			}
+
 			if err := findGuest(cmd.Context(), from, &what, args); err != nil {
 				return err
 			}
@@ -59,6 +60,7 @@ func newPlanCmd(a *app) *cobra.Command {
 			return from.Explain(a.plan(cmd.Context(), from, in))
 		},
 	}
+
 	what.Register(cmd, op.GuestDestroy)
 	from.Register(cmd)
 	new(apiclient.Flags).CompleteGuests(cmd)

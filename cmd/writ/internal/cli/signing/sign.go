@@ -98,6 +98,7 @@ func newSignCmd(a *app) *cobra.Command {
 			if f.standing == "" && cmd.Flags().Changed("undo") {
 				return console.Usagef("--undo requires --standing. To put one guest into the recycle bin, run writ request")
 			}
+
 			check, sign := f.check, a.sign
 			if f.isOther() {
 				check, sign = f.checkOther, a.signOther
@@ -112,6 +113,7 @@ func newSignCmd(a *app) *cobra.Command {
 			return f.site.Explain(sign(cmd.Context(), f))
 		},
 	}
+
 	f.register(cmd)
 	return cmd
 }
@@ -166,6 +168,7 @@ func (f *signFlags) check(cmd *cobra.Command) error {
 	if err := f.Check(cmd); err != nil {
 		return err
 	}
+
 	switch {
 	case f.expect.Plan == "" && len(console.Given(cmd, "expect-plan")) > 0: // an unset shell variable
 		return console.Usagef("--expect-plan is empty, and nothing would be expected; give the digest that writ plan has shown")
@@ -186,6 +189,7 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return err
 	}
+
 	var obstacle []string
 	if f.host.Given() {
 		obstacle, err = a.fillFromHost(ctx, f, &d)
@@ -198,6 +202,7 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 	if err := d.Check(); err != nil {
 		return a.explainMalformed(f, err)
 	}
+
 	if f.Out == "" {
 		f.Out = fmt.Sprintf("%s-%s-%s.writ", d.Class, targetFileName(d.Target), string(d.Nonce)[:8])
 	}
@@ -208,6 +213,7 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return err
 	}
+
 	writfile.WarnOfNoUndo(a.Err, d)
 	fmt.Fprint(a.Err, "\nRead this before you sign it. Once it has run, the losses can't be undone.\n\n")
 	writfile.Describe(a.Err, d, a.Now())
@@ -215,6 +221,7 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 		fmt.Fprintf(a.Err, "\n  Note: %s.\n", console.Plain(o))
 	}
 	fmt.Fprintln(a.Err)
+
 	signed, err := a.signFile(ctx, f, raw)
 	if err != nil {
 		return err

@@ -96,6 +96,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 			return console.Usagef("--nonce: %v", err)
 		}
 	}
+
 	var name string
 	var raw []byte
 	if f.unfreeze > 0 {
@@ -126,10 +127,12 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return fmt.Errorf("this can't be signed: %w", err)
 	}
+
 	f.Out = cmp.Or(f.Out, name)
 	if err := f.CheckNew(); err != nil {
 		return err
 	}
+
 	file, err := writfile.ParseFile(raw)
 	if err != nil {
 		return err
@@ -138,6 +141,7 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	file.Describe(console.SafeWriter{W: a.Err}, a.Now())
 	a.showEffect(ctx, file, f.host.Config)
 	fmt.Fprintln(a.Err)
+
 	signed, err := a.signFile(ctx, f, raw)
 	if err != nil {
 		return err
@@ -151,6 +155,7 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	if _, err := files.ReadYAML(f.standing, &t); err != nil {
 		return err
 	}
+
 	s.Client = t.Client
 	s.Classes = t.Classes
 	s.Undo = cmp.Or(f.undo, t.Undo)
@@ -159,6 +164,7 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	for _, l := range t.Limits {
 		s.Limits = append(s.Limits, signedop.Limit{Ops: l.Ops, Per: inOneUnit(l.Per)})
 	}
+
 	var err error
 	if s.Guests, err = a.identities(ctx, f, t.Guests); err != nil {
 		return err
@@ -169,6 +175,7 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	if s.Kept != nil {
 		s.SignedAt = a.Now().UTC().Truncate(time.Second)
 	}
+
 	if err := s.Check(); err != nil {
 		return fmt.Errorf("%s: this can't be allowed: %w", f.standing, err)
 	}

@@ -160,6 +160,7 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 	if err != nil || (in.Request.State == "" && in.Op.Started == nil) { // a void alone may belong to a call, which this view lacks
 		return orderRow{}, err
 	}
+
 	row, g := orderRow{Guest: in.Guest.Stream, Stay: in.Request.Order.SetAside}, in.Guest
 	sameStay := row.Stay != "" && row.Stay == g.Order.SetAside
 	dependsOnGuest := row.Guest != "" && (sameStay || in.Wait.Events == g.Events || !in.Request.Made.At.Before(g.OrderedAt))
@@ -167,17 +168,19 @@ func (u update) fold(ctx context.Context, n op.Nonce) (orderRow, error) {
 		guest.Orders = append(slices.Clip(guest.Orders), n)
 		u.view.SetValue(guests+row.Guest, guest)
 	}
+
 	for _, other := range in.Others {
 		peer, err := projections.Row[orderRow](ctx, u.view, orders+string(other.Nonce))
 		if err != nil {
 			return row, err
 		}
 		row.Peers = append(row.Peers, other.Nonce)
-		if !slices.Contains(peer.Peers, n) { // so that its events lead here
+		if !slices.Contains(peer.Peers, n) { // so that the peer's events also update this order
 			peer.Peers = append(slices.Clip(peer.Peers), n)
 			u.view.SetValue(orders+string(other.Nonce), peer)
 		}
 	}
+
 	isEntering := sameStay && g.State == bin.StateEntering // the status then hides a time that lists need
 	if s := request.StatusOf(in, nil, time.Time{}); s.Phase == request.PhaseEnded && !isEntering {
 		row.Ended = &request.Ended{Status: s, StandingSigners: in.Standing.SignedBy, RepeatableUntil: in.RepeatableUntil()}

@@ -82,6 +82,7 @@ func (r *reader) read(ctx context.Context, q audit.GuestQuery) {
 func (r *reader) addChapters(ctx context.Context, vmid int, chapters []chapter) bool {
 	slices.SortFunc(chapters, func(a, b chapter) int { return cmp.Compare(a.Number, b.Number) })
 	chapters = slices.CompactFunc(chapters, func(a, b chapter) bool { return a.Number == b.Number })
+
 	var facts []audit.GuestFact
 	gaps, next, matching := map[uint64]time.Time{}, 0, 0 // gaps are by the position of the fact that follows
 	for _, c := range chapters {
@@ -97,6 +98,7 @@ func (r *reader) addChapters(ctx context.Context, vmid int, chapters []chapter) 
 	if len(gaps) > 0 && mayMeanEarlierGuest(facts) {
 		return false
 	}
+
 	slices.SortFunc(facts, func(a, b audit.GuestFact) int { return cmp.Compare(a.Position, b.Position) })
 	for _, f := range facts {
 		if until, found := gaps[f.Position]; found {
@@ -104,6 +106,7 @@ func (r *reader) addChapters(ctx context.Context, vmid int, chapters []chapter) 
 		}
 		r.into.Add(f)
 	}
+
 	h, err := projections.Row[head](ctx, r.view, headKey(vmid))
 	r.err = cmp.Or(r.err, err)
 	if h.Chapter.Number >= next {

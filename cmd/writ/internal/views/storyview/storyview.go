@@ -89,6 +89,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if call, isCall := audit.CallOf(&e.Recorded); isCall {
 		view.SetValue(callKey(call.Order), call)
 	}
+
 	f, found := audit.GuestFactOf(&e.Recorded, e.DecodeOp)
 	if mayFollowCall := f.Type != op.TypeStarted || f.Standing; found && e.Revision == 0 && mayFollowCall {
 		call, err := projections.Row[audit.GuestFact](ctx, view, callKey(f.Order))
@@ -99,6 +100,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 			view.Delete(callKey(f.Order))
 		}
 	}
+
 	var o order
 	if found && f.Order != "" && f.Intent == nil {
 		o, err = projections.Row[order](ctx, view, orderKey(f.Order))
@@ -107,6 +109,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if err != nil || !found || (f.VMID == 0 && !f.IsAboutAll()) {
 		return err
 	}
+
 	h, err := projections.Row[head](ctx, view, headKey(f.VMID))
 	if err != nil {
 		return err
@@ -118,6 +121,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if o.Chapter.VMID == 0 {
 		o.Chapter = h.Chapter
 	}
+
 	if f.Intent != nil {
 		view.SetValue(orderKey(f.Order), order{h.Chapter, f.Intent.Class == op.GuestDestroy})
 	}
