@@ -237,6 +237,7 @@ func explainAddress(err error) error {
 	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate"):
 		remedy = "use a certificate that the service accepts, with --client-cert-file and --client-key-file"
 	}
+
 	if remedy == "" {
 		return err
 	}

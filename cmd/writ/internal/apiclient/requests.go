@@ -71,6 +71,7 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 			return o.Nonce, nil
 		}
 	}
+
 	var ofGuest []string // a guest's name or VMID can look like an id
 	n, err := completeNonce(given, "request that you may see", func(prefix string) ([]string, error) {
 		var nonces []string
@@ -83,6 +84,7 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 					ofGuest = append(ofGuest, r.Nonce)
 				}
 			}
+
 			// The open ones come first. All of them are read, so that it is never unclear which one gets approved.
 			pastOpen := slices.ContainsFunc(list.Requests, func(r requests.OpRequest) bool { return !r.IsOpen() })
 			hasAllCandidates := pastOpen && len(nonces) > 0
@@ -92,6 +94,7 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 			query.Set("cursor", list.Next)
 		}
 	})
+
 	switch {
 	case len(ofGuest) > 0 && errors.Is(err, ErrUnknownID):
 		return c.findRequestOfGuest(ctx, given, "")

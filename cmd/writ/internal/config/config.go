@@ -179,6 +179,7 @@ func (c *Config) complete(path string, y *files.YAMLFile, version fs.FileInfo, e
 	if err != nil {
 		return nil, err
 	}
+
 	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
 		return nil, err
@@ -186,6 +187,7 @@ func (c *Config) complete(path string, y *files.YAMLFile, version fs.FileInfo, e
 	if version != nil && version.Mode().IsRegular() {
 		c.Source, c.SourceVersion = filepath.Join(dir, filepath.Base(path)), version
 	}
+
 	c.resolvePaths(dir)
 	c.takeCredentials(environ)
 	if c.Instance == "" {
@@ -193,6 +195,7 @@ func (c *Config) complete(path string, y *files.YAMLFile, version fs.FileInfo, e
 			return nil, fmt.Errorf("instance: not given, and the machine's name can't be read: %w", err)
 		}
 	}
+
 	if bad := c.check(); bad != nil {
 		return nil, bad.in(y, from)
 	}

@@ -172,6 +172,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if typed := cmd.Flags().Args(); cmd.HasSubCommands() && len(typed) > 0 {
 		return unknownCommand(cmd, typed[0]) // the flag belongs to a misspelled command
 	}
+
 	var unknown *pflag.NotExistError
 	var empty *pflag.ValueRequiredError
 	var wrong *pflag.InvalidValueError
@@ -186,6 +187,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("--%s %q: numbers are decimal: write %s",
 			wrong.GetFlag().Name, wrong.GetValue(), strings.TrimLeft(wrong.GetValue(), "0"))
 	}
+
 	takes := map[string]string{
 		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number",
 		"duration": "a duration such as 5m, 12h, 14d or 2w", "bool": "true or false",
@@ -193,6 +195,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if takes == "" {
 		return err
 	}
+
 	switch wrong.GetFlag().Name {
 	case "qemu", "lxc", "vmid":
 		takes += ": give the guest's number (VMID), such as 105"

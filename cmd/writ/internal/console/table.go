@@ -76,6 +76,7 @@ func (t *Table) Flush() error {
 		rows = append(rows, row)
 	}
 	t.text.Reset()
+
 	if t.width > 0 && len(widths) > 0 {
 		if t.lastColumnGoesBelow(widths) {
 			widths = widths[:len(widths)-1]
@@ -83,6 +84,7 @@ func (t *Table) Flush() error {
 		t.narrow(widths, func(i int) int { return max(minColumn, min(words[i], minLast)) })
 		t.narrow(widths, func(int) int { return minColumn / 2 }) // this breaks words
 	}
+
 	for _, row := range rows {
 		beside := min(len(row), len(widths))
 		if err := t.print(row[:beside], widths); err != nil {

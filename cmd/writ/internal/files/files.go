@@ -73,6 +73,7 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 		}
 		return Error("write", path, err)
 	}
+
 	_, err = f.Write(data)
 	if folder := Stat(filepath.Dir(path)); folder != nil && err == nil {
 		err = belongTo(f, folder)
@@ -80,6 +81,7 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	if err == nil {
 		err = f.Sync()
 	}
+
 	closeErr := f.Close()
 	if err == nil {
 		err = closeErr
@@ -115,6 +117,7 @@ func replace(path string, data []byte, reader fs.FileInfo) error {
 	if err != nil {
 		return Error("write", path, err)
 	}
+
 	_, err = tmp.Write(data)
 	if err == nil {
 		err = likeBefore(tmp, path)
@@ -125,6 +128,7 @@ func replace(path string, data []byte, reader fs.FileInfo) error {
 	if err == nil {
 		err = tmp.Sync()
 	}
+
 	closeErr := tmp.Close()
 	if err == nil {
 		err = closeErr

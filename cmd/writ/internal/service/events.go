@@ -20,6 +20,7 @@ func (p eventsPart) start(_ context.Context, w *workers) error {
 	if c.EventsListen == "" || s.opts.SocketOnly {
 		return nil
 	}
+
 	conf := esdbserver.Config{
 		Store: s.subscribed, Log: s.opts.Log,
 		MaxReads: max(usualEventReads, s.opts.Config.Limits.Subscribers), MaxReadsSetting: "limits.subscribers",
@@ -28,11 +29,13 @@ func (p eventsPart) start(_ context.Context, w *workers) error {
 	if conf.TLS, _, err = c.EventsTLS.Load(s.opts.Log); err != nil {
 		return fmt.Errorf("serve.events_tls: %w", err)
 	}
+
 	server, err := eventserver.Start(c.EventsListen, conf, c.EventsAccess())
 	if err != nil {
 		return fmt.Errorf("serve.events_listen: %w", err)
 	}
 	s.opts.Log.Info("EventStoreDB clients can read the ledger", "url", server.URL)
+
 	w.run(func(ctx context.Context) {
 		select {
 		case err := <-server.Failed:

@@ -79,6 +79,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 	if f.Guests < 0 || f.Guests > 100_000 {
 		return ready, nil, console.Usagef("--guests: %d is not from 0 to 100000", f.Guests)
 	}
+
 	sim, err := pvesim.New(pvesim.Options{
 		Nodes: f.Nodes, Release: f.Release, Seed: f.Seed, AuthDelay: notZero(f.AuthDelay), Pace: EvenPace(f.TaskTime),
 	})
@@ -91,12 +92,14 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 			_ = end() // the caller gets no stop
 		}
 	}()
+
 	if f.ZFS {
 		sim.AddZFS()
 	}
 	if err := SeedGuests(sim, f.Nodes, f.Guests); err != nil {
 		return ready, nil, err
 	}
+
 	former := readFormer(dir)
 	server, err := sim.Start(pvesim.Listen{Addr: f.Listen, EachNode: f.ListenEach, Plain: f.PlainHTTP, Authority: former.authority})
 	if err != nil {
@@ -106,6 +109,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 		defer sim.Close()
 		return server.Close()
 	}
+
 	// Remove old files only after binding the address: a cluster that still holds it needs them.
 	if err := removeOld(dir); err != nil {
 		return ready, nil, err
@@ -115,6 +119,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 		SecretFile: filepath.Join(dir, SecretName), User: ServiceUser, PasswordFile: filepath.Join(dir, PasswordName),
 		RootFile: filepath.Join(dir, RootName), Guests: []Guest{},
 	}
+
 	secret, err := GrantAccess(sim)
 	if err != nil {
 		return ready, nil, err
@@ -124,10 +129,12 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 			return ready, nil, err
 		}
 	}
+
 	password := cmp.Or(former.password, AddServiceUser(sim))
 	sim.SetPassword(ServiceUser, password)
 	root := cmp.Or(former.root, string(writfile.NewNonce()))
 	sim.SetPassword("root@pam", root)
+
 	secrets := map[string]string{ready.SecretFile: secret + "\n", ready.PasswordFile: password + "\n", ready.RootFile: root + "\n"}
 	if len(server.CAPEM) > 0 {
 		ready.CAFile = filepath.Join(dir, CAName)
@@ -139,6 +146,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 			return ready, nil, err
 		}
 	}
+
 	ready.ConfigFile = filepath.Join(dir, ConfigName)
 	if err := files.WriteNew(ready.ConfigFile, []byte(ready.config()), 0o600); err != nil {
 		return ready, nil, err
@@ -147,6 +155,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 	if err := files.WriteNew(ready.EnvFile, []byte(ready.environ()), 0o600); err != nil {
 		return ready, nil, err
 	}
+
 	for _, g := range sim.Guests() {
 		ready.Guests = append(ready.Guests, Guest{g.VMID, string(g.Kind), g.Name, g.Node})
 	}
@@ -230,11 +239,13 @@ func AddServiceUser(sim *pvesim.Sim) string {
 			onStorages = append(onStorages, privilege)
 		}
 	}
+
 	sim.AddRole("WritService", append(onGuests, "VM.Config.Options", "VM.Audit", "VM.Config.Disk")...)
 	sim.AddRole("WritServiceStorage", append(onStorages, "Datastore.Audit")...)
 	// Without a suitable privilege, delegating a right needs Permissions.Modify.
 	sim.AddRole("WritServicePools", "Sys.Modify", "Sys.Syslog", "Permissions.Modify")
 	sim.AddRole("WritServiceDevices", "SDN.Use", "Mapping.Use", "Permissions.Modify")
+
 	sim.AddUser(ServiceUser, password)
 	sim.Grant("/vms", ServiceUser, "WritService", true)
 	sim.Grant("/storage", ServiceUser, "WritServiceStorage", true)

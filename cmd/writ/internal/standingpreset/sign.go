@@ -43,11 +43,13 @@ func Prepare(
 	if err != nil {
 		return nil, err
 	}
+
 	i := slices.IndexFunc(policy.Roles, func(r httpapi.PolicyRole) bool { return r.Name == s.Role })
 	if i < 0 {
 		return nil, fmt.Errorf("the policy in force has no role %s", s.Role)
 	}
 	role := policy.Roles[i]
+
 	holderOf := func(fingerprint string) string {
 		for _, k := range policy.Keys {
 			if k.Fingerprint == fingerprint && slices.Contains(role.Holders, k.Person) {
@@ -62,6 +64,7 @@ func Prepare(
 		return nil, console.Usagef("--key: that is no readable private key of a holder of role %s (%s)",
 			role.Name, strings.Join(role.Holders, ", "))
 	}
+
 	from := now.UTC().Truncate(time.Second)
 	s = s.Renewal(writfile.NewNonce(), from, from.Add(lifetime))
 	s.Audience, s.RequestedBy = session.Audience, cmp.Or(session.Person, signer)
@@ -71,6 +74,7 @@ func Prepare(
 	if s.RequestedBy == "" {
 		return nil, console.Usagef("writ can't tell who you are: add --key with your private key, or --as with your name")
 	}
+
 	if !role.RequesterCounts && strings.EqualFold(signer, s.RequestedBy) {
 		key = writfile.KeyFlags{}
 	}
@@ -96,6 +100,7 @@ func (s *Signing) Put(ctx context.Context, c *console.Console) (Result, error) {
 		defer done()
 		signers = append(signers, signer)
 	}
+
 	raw, err := signedop.SealStandingOrder(s.Order, signers...)
 	if err != nil {
 		return Result{}, err
@@ -103,6 +108,7 @@ func (s *Signing) Put(ctx context.Context, c *console.Console) (Result, error) {
 	if !s.enough {
 		return s.write(raw)
 	}
+
 	added, failed := apiclient.Post[requests.StandingOrder](ctx, s.service, "/v1/standing", map[string][]byte{"envelope": raw}, "")
 	switch {
 	case added != nil:

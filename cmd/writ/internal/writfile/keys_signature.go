@@ -134,6 +134,7 @@ func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
 	if err != nil {
 		return nil, console.Usagef("--%v", err)
 	}
+
 	line, err := files.ReadPublicKey(f.keyPub)
 	if err != nil {
 		return nil, err
@@ -147,6 +148,7 @@ func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
 			return nil, console.Usagef("--origin: %s", op.WithoutField(err))
 		}
 	}
+
 	sig, err := readSignature(f.attach)
 	if err != nil {
 		return nil, err
@@ -155,6 +157,7 @@ func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
 		return nil, fmt.Errorf("signature file %s: it holds no signature: "+
 			"give the file that ssh-keygen -Y sign wrote, usually named .sig", f.attach)
 	}
+
 	var signed [][]byte
 	if len(envelopes) > 1 {
 		signed, err = signedop.AttachBatch(envelopes, key, sig)

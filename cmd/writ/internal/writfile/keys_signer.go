@@ -126,12 +126,14 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 	if err != nil {
 		return nil, err
 	}
+
 	data = textfile.FirstPEM(data)
 	if isPrivateKey(data) { // otherwise its permissions aren't the problem
 		if err := checkPrivate(path); err != nil {
 			return nil, err
 		}
 	}
+
 	key, err := ssh.ParseRawPrivateKey(data)
 	if _, locked := errors.AsType[*ssh.PassphraseMissingError](err); locked {
 		var unread error
@@ -142,6 +144,7 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 	if err != nil {
 		return nil, fmt.Errorf("key file %s: %s", path, notPrivate(data, err))
 	}
+
 	switch private := key.(type) {
 	case *ed25519.PrivateKey:
 		if format == signedop.Raw {
@@ -160,6 +163,7 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 		return nil, fmt.Errorf("key file %s: a key of type %s, "+
 			"an Ed25519, RSA or ECDSA private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
 	}
+
 	s, err := ssh.NewSignerFromKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("key file %s: %w", path, err)
@@ -185,6 +189,7 @@ func unlock(ctx context.Context, c *console.Console, data []byte, path, file str
 		}
 		return key, wrong, nil
 	}
+
 	for left := passphraseTries; left > 0; left-- {
 		typed, err := c.AskSecret(ctx, fmt.Sprintf("Passphrase of %s: ", path))
 		if err != nil {
@@ -260,11 +265,13 @@ func fromAgent(fingerprint string) (signedop.Signer, func(), error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("ssh-agent: %w", err)
 	}
+
 	signers, err := agent.NewClient(conn).Signers()
 	if err != nil {
 		_ = conn.Close()
 		return nil, nil, fmt.Errorf("ssh-agent: list keys: %w", err)
 	}
+
 	for _, s := range signers {
 		if ssh.FingerprintSHA256(s.PublicKey()) != fingerprint {
 			continue
@@ -276,6 +283,7 @@ func fromAgent(fingerprint string) (signedop.Signer, func(), error) {
 		}
 		return signer, func() { _ = conn.Close() }, nil
 	}
+
 	_ = conn.Close()
 	return nil, nil, fmt.Errorf("ssh-agent: none of its %d keys has the fingerprint %q: see ssh-add -l", len(signers), fingerprint)
 }

@@ -41,6 +41,7 @@ func (f *Flags) Register(cmd *cobra.Command, class op.Class) {
 	fl.StringVar(&f.volume, "volume", "", "id of the volume or backup to delete, such as local-lvm:vm-105-disk-1 (with --node)")
 	fl.StringVar(&f.pool, "pool", "", "pool to take down: zfs/NAME, lvm/NAME, directory/NAME or lvmthin/GROUP/NAME (with --node)")
 	fl.StringVar(&f.disk, "disk", "", "disk to wipe, such as /dev/sdb (with --node)")
+
 	f.bools, f.ints = make(map[string]*bool), make(map[string]*int)
 	for _, p := range f.params.Fields() {
 		if !p.Orderable() {
@@ -125,6 +126,7 @@ func (f *Flags) Intent() (op.Intent, error) {
 	if err := f.aim(&in.Target); err != nil {
 		return op.Intent{}, err
 	}
+
 	in.Params = f.params
 	for _, p := range in.Params.Fields() {
 		flag := paramFlag(p)
@@ -153,6 +155,7 @@ func (f *Flags) aim(t *op.Target) error {
 	if named != 1 {
 		return console.Usagef("exactly one target is required: --qemu VMID, --lxc VMID, --volume ID, --pool KIND/NAME or --disk DEVICE")
 	}
+
 	switch {
 	case f.QEMU != 0:
 		t.Guest = &op.Guest{Type: op.QEMU, VMID: f.QEMU}
@@ -172,6 +175,7 @@ func (f *Flags) aim(t *op.Target) error {
 			t.Pool.VolumeGroup, t.Pool.Name = group, thin
 		}
 	}
+
 	if t.Guest == nil && f.Node == "" {
 		return console.Usagef("--node is required: volumes, pools and disks of one name are on many nodes")
 	}
@@ -238,6 +242,7 @@ func (f ExpectFlags) Expect(in op.Intent) (signedop.Expect, error) {
 	case f.noMACs && len(f.macs) > 0:
 		return signedop.Expect{}, console.Usagef("--no-macs and --expect-mac exclude each other")
 	}
+
 	x := signedop.Expect{
 		Name: f.name, SMBIOSUUID: strings.ToLower(f.smbiosUUID), VMGenID: strings.ToLower(f.vmGenID),
 		Digest: strings.ToLower(f.digest), WritID: strings.ToLower(f.writID), Status: f.status, Plan: strings.ToLower(f.Plan),
@@ -249,6 +254,7 @@ func (f ExpectFlags) Expect(in op.Intent) (signedop.Expect, error) {
 	if f.started != 0 {
 		x.Run = &signedop.RunExpect{Started: f.started}
 	}
+
 	for _, m := range f.macs {
 		x.MACs = append(x.MACs, strings.ToUpper(m))
 	}
@@ -260,6 +266,7 @@ func (f ExpectFlags) Expect(in op.Intent) (signedop.Expect, error) {
 	if f.noMACs {
 		x.MACs = []string{}
 	}
+
 	f.subject(in, &x)
 	return x, nil
 }

@@ -95,6 +95,7 @@ func (f *SignFlags) Sign(ctx context.Context, c *console.Console, raw []byte) (*
 			return nil, err
 		}
 	}
+
 	file, err := ParseFile(raw) // what a receiver will see
 	if err != nil {
 		return nil, err
@@ -102,6 +103,7 @@ func (f *SignFlags) Sign(ctx context.Context, c *console.Console, raw []byte) (*
 	if err := WriteFile(f.Out, f.pae, raw); err != nil {
 		return nil, err
 	}
+
 	return &SignedFile{
 		File:       f.Out,
 		NonceShort: file.Nonce().Short(),

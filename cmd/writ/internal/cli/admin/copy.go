@@ -64,6 +64,7 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if f.to == "" {
 		return console.Usagef("--to is required: the configuration that names the new store")
 	}
+
 	from, err := config.Load(f.config, nil)
 	if err != nil {
 		return err
@@ -72,6 +73,7 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err != nil {
 		return err
 	}
+
 	if from.Agent != to.Agent {
 		return console.Usagef("agent: %s is %q and %s is %q: "+
 			"the agent's name is part of every audience and can't change", f.config, from.Agent, f.to, to.Agent)
@@ -80,6 +82,7 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if old != nil && other != nil && os.SameFile(old, other) {
 		return sameStore(f)
 	}
+
 	log := slog.New(slog.DiscardHandler)
 	source, err := ledger.Open(ctx, from, log)
 	if err != nil {
@@ -89,6 +92,7 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err := checkTargetHasNotAdvanced(ctx, source, to); err != nil { // first, as a new folder replaces the mark
 		return fmt.Errorf("the source: %w", err)
 	}
+
 	target, err := ledger.OpenTarget(ctx, to, source.LedgerID(), log)
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
@@ -100,10 +104,12 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err := checkSourceIsNewest(ctx, source, from); err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
+
 	question := fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID())
 	if err := a.ConfirmOrExit(ctx, f.yes, question, "Nothing was changed."); err != nil {
 		return err
 	}
+
 	report, err := ledger.Move(ctx, from.Agent, source, target, a.copyProgress())
 	if err != nil {
 		return err
@@ -111,13 +117,15 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err := ledger.MarkEnd(ctx, target, to.Store.HighWater); err != nil {
 		return err
 	}
-	// Their positions refer to the source. The service rebuilds them.
+
+	// The views hold positions in the source store. The service rebuilds the views.
 	if files.Stat(to.Store.Views) != nil {
 		if err := service.ClearViews(ctx, to.Store.Views, service.ViewNames); err != nil {
 			return fmt.Errorf("the ledger has moved, but its views can't be cleared. "+
 				"Stop the service, and repeat this command: %w", err)
 		}
 	}
+
 	done := copyResult{
 		Ledger: string(source.LedgerID()), To: target.StoreName,
 		Events: report.Events, Streams: report.Streams, Copied: report.Copied, Broken: report.Broken,

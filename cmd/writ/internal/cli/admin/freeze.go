@@ -33,6 +33,7 @@ To end it, click the freeze on the web page, or run:
 			if reason == "" {
 				return console.Usagef("--reason is required: what has happened; people will read it before they end the freeze")
 			}
+
 			c, err := f.Open()
 			if err != nil {
 				return err
@@ -41,6 +42,7 @@ To end it, click the freeze on the web page, or run:
 			if err := changeStanding(ctx, a, c, "/v1/freeze", body, freezeText); err != nil {
 				return err
 			}
+
 			// The freeze comes first, and also works with a token that may not read the policy.
 			if policy, err := c.Policy(apiclient.Once(ctx)); err == nil {
 				PrintUnfreezeRoles(console.SafeWriter{W: a.Err}, policy.Roles)
@@ -48,6 +50,7 @@ To end it, click the freeze on the web page, or run:
 			return nil
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	return cmd

@@ -72,6 +72,7 @@ func newStandingLsCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			var list requests.StandingList
 			onlyRecent := !all && !a.JSON && len(query) == 0
 			if onlyRecent {
@@ -83,6 +84,7 @@ func newStandingLsCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return a.Show(list, func(w io.Writer) {
 				if len(query) > 0 && len(list.StandingOrders) == 0 {
 					fmt.Fprintln(w, "No matching standing order.")
@@ -95,6 +97,7 @@ func newStandingLsCmd(a *app) *cobra.Command {
 			})
 		},
 	}
+
 	cmd.Flags().BoolVar(&all, "all", false, "also those that ended over 30 days ago, which --json and --state always include")
 	cmd.Flags().String("state", "", "only those in this state, such as active or void")
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
@@ -115,6 +118,7 @@ func newStandingShowCmd(a *app) *cobra.Command {
 			if err := c.Get(ctx, "/v1/standing/"+string(n), &s); err != nil {
 				return err
 			}
+
 			return a.Show(s, func(w io.Writer) {
 				standingText(w, s)
 				if u, err := signedop.ParseStandingOrder(s.Envelope); err == nil {
@@ -124,6 +128,7 @@ func newStandingShowCmd(a *app) *cobra.Command {
 			})
 		}),
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.Nothing)
 	return cmd
 }
@@ -142,6 +147,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if reason == "" && !dryRun {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
 			}
+
 			c, err := f.Open()
 			if err != nil {
 				return err
@@ -151,6 +157,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			plan := powerchange.Plan{Void: []op.Nonce{n}}
 			if dryRun {
 				effect, err := plan.Effect(apiclient.Once(ctx), c, a.Now())
@@ -159,6 +166,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 				}
 				return a.Show(effect, effect.Print)
 			}
+
 			plan.Show(apiclient.Once(ctx), a.Err, c, a.Now())
 			return changeStanding(ctx, a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
 				func(w io.Writer, s requests.StandingOrder) {
@@ -167,6 +175,7 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 				})
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show how the client's powers would change")
@@ -222,6 +231,7 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 	if n, err := op.ParseNonce(short); err == nil {
 		return n, nil
 	}
+
 	if len(short) < op.MinNonceDigits && len(short) >= 8 && strings.Trim(short, "0123456789abcdef") == "" {
 		var list requests.StandingList
 		if err := c.Get(ctx, "/v1/standing", &list); err != nil {
@@ -233,6 +243,7 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 				found = append(found, op.Nonce(s.Nonce))
 			}
 		}
+
 		switch len(found) {
 		case 0:
 			return "", fmt.Errorf("no standing order on record has an id that begins with %s; writ standing ls lists them", short)
@@ -242,6 +253,7 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 		return "", fmt.Errorf("%d standing orders on record have an id that begins with %s; "+
 			"writ --json standing ls shows them completely", len(found), short)
 	}
+
 	file, err := writfile.ReadFile(given)
 	if err != nil {
 		return "", fmt.Errorf("%q is not a nonce, and not a readable file: %w", given, err)
@@ -339,6 +351,7 @@ func standingListText(w io.Writer, list requests.StandingList) {
 		fmt.Fprintln(w, "There is no standing order: everything that programs destroy needs approval.")
 		return
 	}
+
 	t := console.NewTable(w)
 	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tUNDO\tREASON")
 	for _, s := range list.StandingOrders {
@@ -350,6 +363,7 @@ func standingListText(w io.Writer, list requests.StandingList) {
 			console.Time(s.ExpiresAt), cmp.Or(s.Undo, "none"), console.OneLine(s.Reason))
 	}
 	_ = t.Flush()
+
 	for _, s := range list.StandingOrders {
 		if standing.State(s.State) == standing.StateActive && s.Why != "" {
 			fmt.Fprintf(w, "\nStanding order %.8s has ended in part: %s.\n", s.Nonce, console.OneLine(s.Why))

@@ -32,6 +32,7 @@ func newBinCmd(a *app) *cobra.Command {
 		Long: `If a rule of the policy says undo: 14d, guests that people want destroyed first spend 14 days in
 the recycle bin, switched off and protected. Until its day, you can keep a guest: writ keep`,
 	}
+
 	var f apiclient.Flags
 	ls := &cobra.Command{
 		Use: "ls", Short: "List the guests in the recycle bin, the next to be destroyed first", Args: console.NoArgs,
@@ -44,6 +45,7 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 			if err := c.Get(cmd.Context(), "/v1/bin?"+query.Encode(), &list); err != nil {
 				return err
 			}
+
 			apiclient.ExplainEmpty(a.Err, query, len(list.Guests))
 			return a.Show(list, func(w io.Writer) {
 				if len(query) > 0 && len(list.Guests)+list.Unreadable == 0 {
@@ -58,6 +60,7 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 			})
 		},
 	}
+
 	asof.Register(a.Console, ls, &f, asof.Guests)
 	ls.Flags().String("state", "", "only guests in this state, such as waiting or stranded")
 	ls.Flags().String("guest", "", "only the guest with this name or VMID")
@@ -88,6 +91,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	if len(list.Guests) == 0 {
 		return
 	}
+
 	t := console.NewTable(w)
 	fmt.Fprintln(t, "GUEST\tSTATE\tDUE\tSIZE\tFOR\tREASON")
 	for i := range list.Guests {
@@ -100,11 +104,13 @@ func binText(w io.Writer, list requests.RecycledList) {
 			size, console.OneLine(request.ShownRequester(g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
+
 	for i := range list.Guests {
 		if g := &list.Guests[i]; g.Why != "" {
 			console.Paragraph(w, apiclient.TargetText(g.Target, g.Name)+": "+console.Reason(g.Why, g.OrderStatus().GuestKept()))
 		}
 	}
+
 	if len(list.Storages) == 0 {
 		return
 	}
@@ -238,12 +244,14 @@ func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGues
 	if err != nil {
 		return nil, err
 	}
+
 	var all []writfile.NamedGuest
 	add := func(t ops.Target, name string) {
 		if g := t.Guest; g != nil && !slices.ContainsFunc(all, func(other writfile.NamedGuest) bool { return other.VMID == g.VMID }) {
 			all = append(all, writfile.NewNamedGuest(g.Type, g.VMID, name))
 		}
 	}
+
 	for i := range list.Guests {
 		add(list.Guests[i].Target, list.Guests[i].Name)
 	}
@@ -252,7 +260,8 @@ func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGues
 			add(open[i].Target, open[i].Name)
 		}
 	}
-	waiting := slices.Clone(all) // these win over their namesakes
+
+	waiting := slices.Clone(all) // a waiting guest takes precedence over others with the same name
 	for i := range open {
 		if _, err := writfile.FindGuest(waiting, open[i].Name); errors.Is(err, writfile.ErrNoSuchGuest) {
 			add(open[i].Target, open[i].Name)
@@ -341,6 +350,7 @@ The exit codes are those of writ request. It is 1 if the guest isn't in the recy
 			return a.destroyNow(cmd.Context(), c, f, g)
 		},
 	}
+
 	f.client.Register(cmd)
 	guest.register(cmd)
 	fl := cmd.Flags()

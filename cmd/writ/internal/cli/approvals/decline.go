@@ -53,6 +53,7 @@ Exit codes:
 			if err != nil {
 				return err
 			}
+
 			var nonces []op.Nonce // all are found first, so that a typo declines nothing
 			for _, arg := range args {
 				n, err := c.FindOrder(ctx, arg)
@@ -63,6 +64,7 @@ Exit codes:
 					nonces = append(nonces, n)
 				}
 			}
+
 			var all outcomes
 			for _, n := range nonces {
 				o := withdrawRequest(ctx, c, n, cmp.Or(reason, request.NoReason), "Decline it again to be certain.")
@@ -76,6 +78,7 @@ Exit codes:
 			return a.showOutcomes(all)
 		},
 	}
+
 	f.Register(cmd)
 	f.CompleteRequests(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the requester and the record")

@@ -66,6 +66,7 @@ Exit codes:
 			case len(args) == 0 && guest == (guestFlags{}):
 				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
 			}
+
 			c, g, err := guest.open(ctx, f.NamingSudoer(), args)
 			if err != nil {
 				return warnIfUnavailable(err)
@@ -73,6 +74,7 @@ Exit codes:
 			return warnIfUnavailable(a.keep(ctx, c, g, reason))
 		},
 	}
+
 	f.Register(cmd)
 	guest.register(cmd)
 	writfile.AllowVMIDLists(cmd, &guest.qemu, &guest.lxc, &vmids)
@@ -112,11 +114,13 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 		}
 		o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again) // an older service lacks the route
 	}
+
 	if o.Problem != nil {
 		o.Code = apiclient.ExitCodeOfVoid(o.Problem)
 	} else if o.Request != nil && !isKept(o.Request.Wait) {
 		o.Code = console.ExitTryAgain
 	}
+
 	o.Safe = new(o.Request != nil && !onlyDeclined(o.Request) && (o.Request.OrderStatus().GuestKept() || isKept(o.Request.Wait)))
 	if o.Error != "" {
 		o.Error += "; " + request.NotSafe

@@ -103,12 +103,14 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	for _, s := range r.Approvals {
 		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, console.Time(s.At))
 	}
+
 	if r.OrderStatus().Phase == request.PhaseStranded {
 		waitText(w, r)
 	}
 	if !r.IsWaiting() {
 		return
 	}
+
 	if r.After != "" {
 		fmt.Fprintf(w, "  first     the guest is shut down (request %s)\n", op.Nonce(r.After).Short())
 	}

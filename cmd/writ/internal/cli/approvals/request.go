@@ -77,6 +77,7 @@ With --wait also:
 			case f.wait && len(bodies) > 1:
 				return console.Usagef("--wait is for one request: leave it out, and see writ requests ls")
 			}
+
 			c, err := f.client.Open()
 			if err != nil {
 				return err
@@ -87,10 +88,12 @@ With --wait also:
 			return a.request(cmd.Context(), c, f, bodies[0])
 		},
 	}
+
 	f.client.Register(cmd)
 	f.what.Register(cmd, op.GuestDestroy)
 	f.what.AllowSeveral(cmd)
 	f.client.CompleteGuests(cmd)
+
 	fl := cmd.Flags()
 	fl.StringVar(&f.reason, "reason", "", "why, in one line: people read it before they sign (required)")
 	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
@@ -137,6 +140,7 @@ func (f *requestFlags) bodies() ([]client.Request, error) {
 	case f.in < 0 || f.in%time.Second != 0:
 		return nil, console.Usagef("--in: %s is not a time in whole seconds", f.in)
 	}
+
 	body := client.Request{Reason: f.reason, Role: f.role, Strict: f.strict, ShutDown: f.shutDown, AtOnce: f.now}
 	if f.validFor > 0 {
 		body.ValidFor = f.validFor.String()
@@ -144,6 +148,7 @@ func (f *requestFlags) bodies() ([]client.Request, error) {
 	if f.in > 0 {
 		body.In = f.in.String()
 	}
+
 	bodies := make([]client.Request, len(intents))
 	for i, in := range intents {
 		bodies[i] = body

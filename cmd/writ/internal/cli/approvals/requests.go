@@ -44,6 +44,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 			if !all {
 				query.Set("state", state)
 			}
+
 			list, err := c.Requests(cmd.Context(), query)
 			for err == nil && len(list.Requests) == 0 && list.Next != "" { // an empty page isn't always the last one
 				query.Set("cursor", list.Next)
@@ -52,11 +53,13 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			apiclient.ExplainEmpty(a.Err, query, len(list.Requests))
 			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
 			return a.Show(list, func(w io.Writer) { requestsText(w, list, a.Now()) })
 		},
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.Guests)
 	fl := cmd.Flags()
 	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state, such as submitted, kept, declined or expired")
@@ -88,12 +91,14 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.ByAgent {
 				asker += " (AI agent)"
 			}
+
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class,
 				cmp.Or(console.OneLine(r.Title), apiclient.TargetText(r.Target, r.Name)), state,
 				approvalsText(&r), asker, console.OneLine(r.Reason))
 		}
 		_ = t.Flush()
 	}
+
 	console.PrintMore(w, list.Next)
 }
 
@@ -141,6 +146,7 @@ Exit codes:
 			if reason == "" {
 				return console.Usagef("--reason is required: why you withdraw it; people and auditors will read it")
 			}
+
 			c, err := f.Open()
 			if err != nil {
 				return err
@@ -149,6 +155,7 @@ Exit codes:
 			if err != nil {
 				return apiclient.WarnIfUnavailable(err, "The request wasn't withdrawn, so "+notDeclined)
 			}
+
 			o := withdrawRequest(ctx, c, n, reason, "Withdraw it again to be certain.")
 			if o.Code == console.ExitInFlight && !a.JSON {
 				if r, err := c.Request(ctx, n); err == nil && opOf(&r).Code != console.ExitInFlight {
@@ -160,6 +167,7 @@ Exit codes:
 			return a.showRequest(o, recordedEndText)
 		},
 	}
+
 	f.Register(cmd)
 	f.CompleteRequests(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")

@@ -26,6 +26,7 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	if r.Replaces != "" {
 		fmt.Fprintf(w, "  replaces  request %s, which can't run any more\n", op.Nonce(r.Replaces).Short())
 	}
+
 	switch s := r.OrderStatus(); {
 	case s.IsOver(), s.Blocked:
 	case s.IsHeld():
@@ -93,6 +94,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	if r.IsWaiting() {
 		warnOfObjections(w, objections, r.LastNoUnknown)
 	}
+
 	var notes []string
 	switch {
 	case r.GuestWaits:
@@ -108,6 +110,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	default:
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
 	}
+
 	if r.UnknownRequester {
 		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. "+
 			"If it is you, leave the approval to a second person.", r.RequestedBy))
@@ -115,6 +118,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	if !r.KeptAt.IsZero() && !slices.ContainsFunc(objections, func(no requests.LastNo) bool { return no.Outcome == kept }) {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
+
 	if r.IsWaiting() {
 		writfile.PlanTexts(w, "NOTE, the service says:", append(notes, planWarnings(r)...))
 	}

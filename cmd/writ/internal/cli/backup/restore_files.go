@@ -41,11 +41,13 @@ func (r *restoration) plan(ctx context.Context, present *config.Config) (err err
 	if r.conf.Store.Remote() {
 		return errRestoreDatabase
 	}
+
 	path := filepath.Clean(r.conf.Store.Embedded.Path)
 	r.state, r.work = filepath.Dir(path), path+"-restoring"
 	if !r.mayUseState() {
 		return fmt.Errorf("the backup has its ledger in %s. To restore it there, add --state %s", path, files.ShellQuote(r.state))
 	}
+
 	if present != nil {
 		if err := checkNoLedger(ctx, present); err != nil {
 			return err
@@ -54,6 +56,7 @@ func (r *restoration) plan(ctx context.Context, present *config.Config) (err err
 	if err := checkNoLedger(ctx, r.conf); err != nil {
 		return err
 	}
+
 	// The mark is often on another disk, and so outside of both folders. Restore replaces nothing else there.
 	if _, _, err := highwater.At(r.conf.Store.HighWater).Seen(ctx); err != nil {
 		return fmt.Errorf("store.high_water: %w. If that is writ's file, delete it", err)
@@ -108,6 +111,7 @@ func (r *restoration) planFiles() error {
 	belongs := func(path string) bool {
 		return slices.Contains(named, path) || config.IsPolicyVersion(r.conf.Policy.Path, path)
 	}
+
 	var missing []string
 	for _, f := range r.backup.Contents {
 		to := f.Path
@@ -117,6 +121,7 @@ func (r *restoration) planFiles() error {
 			rel, _ := filepath.Rel(filepath.Dir(r.backup.Config), f.Path)
 			to = filepath.Join(filepath.Dir(r.f.config), rel)
 		}
+
 		switch {
 		case !belongs(to):
 			r.warn("%s was not restored, because neither the configuration nor this environment names it", f.Path)
@@ -126,6 +131,7 @@ func (r *restoration) planFiles() error {
 			missing = append(missing, files.ShellQuote(archive.FilesFolder+f.Path))
 		}
 	}
+
 	if len(missing) > 0 {
 		return fmt.Errorf("the configuration names files outside of writ's folders, where writ restore doesn't write. "+
 			"Check their names, and put them back first:\n\n"+
@@ -177,6 +183,7 @@ func (r *restoration) place(p placement) error {
 	if err := r.setAside(p); err != nil {
 		return err
 	}
+
 	service, err := os.Stat(r.state)
 	if err != nil {
 		return err
@@ -186,6 +193,7 @@ func (r *restoration) place(p placement) error {
 		return err
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // it is gone after the rename
+
 	_, err = f.Write(p.Data)
 	if err == nil && os.Geteuid() == 0 {
 		err = f.Chown(p.Owner(service))
@@ -193,6 +201,7 @@ func (r *restoration) place(p placement) error {
 	if err := errors.Join(err, f.Chmod(p.Mode), f.Sync(), f.Close()); err != nil {
 		return err
 	}
+
 	if err := os.Rename(f.Name(), p.to); err != nil {
 		return err
 	}

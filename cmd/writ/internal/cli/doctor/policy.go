@@ -39,6 +39,7 @@ func (dr *doctor) checkPolicy() []Finding {
 		d.add(Fail, "policy", remedy, "%v", err)
 		return d.Checks
 	}
+
 	doc := file.Document
 	dr.classes, dr.lifetime = checkup.ReachOf(doc), longestLifetime(doc)
 	if len(dr.classes) == 0 {
@@ -46,6 +47,7 @@ func (dr *doctor) checkPolicy() []Finding {
 	} else {
 		d.ok("policy", "%s allows %s", path, checkup.ClassList(slices.Collect(maps.Keys(dr.classes))))
 	}
+
 	now := dr.now()
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		for _, k := range doc.People[name].Keys {
@@ -57,6 +59,7 @@ func (dr *doctor) checkPolicy() []Finding {
 			}
 		}
 	}
+
 	dr.warnOfClusterKeys(d, doc.People)
 	for _, shortage := range policy.Shortages(now) {
 		d.add(Fail, "keys", "enrol keys, or change the role", "%s", shortage)
@@ -64,6 +67,7 @@ func (dr *doctor) checkPolicy() []Finding {
 	if len(d.Checks) == 1 && len(doc.Roles) > 0 {
 		d.ok("keys", "every role can be met, and no key ends within %d days", keysSoon/(24*time.Hour))
 	}
+
 	for _, warning := range policy.Warnings() {
 		d.add(Warn, "policy", "change "+path+", and reload the service", "%s", warning)
 	}

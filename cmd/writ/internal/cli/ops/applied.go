@@ -135,6 +135,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		fmt.Fprintln(w, "The list lags behind the ledger: writs may be missing.")
 	}
 	console.PrintGaps(w, list.Incomplete)
+
 	if len(list.Nonces) == 0 && !list.CaughtUp {
 		fmt.Fprintln(w, unknownList)
 		return
@@ -143,6 +144,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		fmt.Fprintln(w, "No writ has run.")
 		return
 	}
+
 	t := console.NewTable(w)
 	fmt.Fprintln(t, "ID\tSTATE\tSINCE\tATTEMPTS\tCLASS\tTARGET")
 	for _, n := range list.Nonces {
@@ -152,6 +154,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		} else if n.Status != nil {
 			state = n.Status.Word()
 		}
+
 		class, target := "-", "-" // of a writ that was voided before the service saw it
 		if s := n.Status; s != nil && s.Class != "" {
 			class, target = string(s.Class), apiclient.TargetText(ops.TargetOf(s.Target), s.Name)

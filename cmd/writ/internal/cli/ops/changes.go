@@ -210,6 +210,7 @@ func activityRow(item ops.ActivityItem) string {
 		if o.Outcome == "withdrawn" && o.Detail != "" {
 			what += ": " + detailText(o)
 		}
+
 		outcome := o.Outcome
 		if o.Status != nil && !o.Status.HasBegun() {
 			outcome = o.Status.Word()
@@ -220,10 +221,12 @@ func activityRow(item ops.ActivityItem) string {
 		}
 		return row(cmp.Or(o.Retried, o.Began), who, outcome, what)
 	}
+
 	c := item.Change
 	if c.Count > 0 {
 		return row(c.At, "", c.Outcome, c.Reason)
 	}
+
 	who := c.User
 	if c.Token != "" {
 		who += "!" + c.Token
@@ -232,6 +235,7 @@ func activityRow(item ops.ActivityItem) string {
 	if c.Outcome == "failed" {
 		outcome = fmt.Sprintf("failed (%d)", c.Status)
 	}
+
 	call := change.Call{Method: c.Method, Path: c.Path}
 	for _, p := range c.Params {
 		call.Params = append(call.Params, change.Param(p))

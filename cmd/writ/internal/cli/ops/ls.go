@@ -60,11 +60,13 @@ it, but not filters by class, guest, node or signer.`,
 			if err := console.OneOf(cmd, "guest", "vmid"); err != nil {
 				return err
 			}
+
 			query, err := l.query(a.Now())
 			if err != nil {
 				return err
 			}
 			apiclient.FilterByGuest(query, l.guest)
+
 			c, err := f.Open()
 			if err != nil {
 				return err
@@ -77,6 +79,7 @@ it, but not filters by class, guest, node or signer.`,
 			if err != nil {
 				return err
 			}
+
 			l.printNotes(a.Err)
 			if len(list.Ops) == 0 && l.node != "" {
 				a.noteUnknownNode(cmd.Context(), c, l.node)
@@ -90,6 +93,7 @@ it, but not filters by class, guest, node or signer.`,
 			return a.Show(list, func(w io.Writer) { listText(w, list, query.Get("state") == apiclient.UnendedStates, a.Now()) })
 		},
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.Ops)
 	fl := cmd.Flags()
 	fl.BoolVar(&l.all, "all", false, "all ops, not just those in flight")
@@ -120,6 +124,7 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	if err := checkWords("state", l.states, listStates); err != nil {
 		return nil, err
 	}
+
 	q := url.Values{}
 	set := func(name, value string) {
 		if value != "" {
@@ -137,6 +142,7 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	if l.vmid != 0 {
 		q.Set("vmid", strconv.Itoa(l.vmid))
 	}
+
 	for _, t := range []struct{ name, value string }{{"from", l.from}, {"until", l.until}} {
 		at, err := pointInTime(t.value, now)
 		if err != nil {
@@ -144,12 +150,14 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 		}
 		set(t.name, at)
 	}
+
 	if len(l.states) > 0 && l.all {
 		return nil, console.Usagef("--all and --state can't be given together")
 	}
 	if len(q) == 0 && !l.all && l.guest == "" {
 		q.Set("state", apiclient.UnendedStates)
 	}
+
 	if l.limit != 0 {
 		q.Set("limit", strconv.Itoa(l.limit))
 	}
@@ -217,6 +225,7 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 		head = "ID\tCLASS\tTARGET\tSTATE\tFOR\tWHY"
 	}
 	fmt.Fprintln(t, head)
+
 	for _, o := range items {
 		state := o.State
 		switch {
@@ -229,6 +238,7 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 		case o.Outcome == "unknown":
 			state += ", outcome unknown"
 		}
+
 		when := console.ExactTime(o.Began)
 		if inFlight {
 			when = now.Sub(o.Since).Round(time.Second).String()

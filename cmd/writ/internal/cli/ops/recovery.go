@@ -62,6 +62,7 @@ func newRecoveryLsCmd(a *app) *cobra.Command {
 			if err := c.Get(cmd.Context(), "/v1/recovery?"+query.Encode(), &r); err != nil {
 				return err
 			}
+
 			apiclient.ExplainEmpty(a.Err, query, len(r.Ops))
 			return a.Show(r, func(w io.Writer) {
 				if len(query) > 0 && len(r.Ops) == 0 {
@@ -73,6 +74,7 @@ func newRecoveryLsCmd(a *app) *cobra.Command {
 			})
 		},
 	}
+
 	cmd.Flags().String("state", "", "only ops in this state, such as launching or indeterminate")
 	cmd.Flags().String("guest", "", "only ops on the guest with this name or VMID")
 	asof.Register(a.Console, cmd, &f, asof.Recovery)
@@ -102,6 +104,7 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 		fmt.Fprintln(w, "No op is in flight.")
 		return
 	}
+
 	t := console.NewTable(w)
 	fmt.Fprintln(t, "ID\tCLASS\tTARGET\tATTEMPT\tSTATE\tFOR\tWAITS FOR")
 	stuck := 0
@@ -114,6 +117,7 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 			recoveryState(it), now.Sub(it.Since).Round(time.Second), console.PlainTimes(it.WaitsFor))
 	}
 	_ = t.Flush()
+
 	if stuck > 0 {
 		fmt.Fprintln(w)
 		console.Paragraph(w, console.Count(stuck, "op is", "ops are")+
@@ -165,6 +169,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(console.PlainTimes(value)))
 		}
 	}
+
 	row("id", op.Nonce(it.Nonce).Short())
 	row("what", it.Class)
 	row("target", apiclient.TargetText(it.Target, it.Name))
@@ -182,6 +187,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 		row("resolution", fmt.Sprintf("signed by %s; %s", strings.Join(r.SignedBy, ", "), r.Missing))
 	}
 	_ = t.Flush()
+
 	fmt.Fprint(w, "\nLook at:\n")
 	for _, l := range it.Look {
 		fmt.Fprintf(w, "  - %s\n", console.PlainTimes(l))

@@ -36,6 +36,7 @@ writ submit or writ inspect has printed.`,
 			if err != nil {
 				return err
 			}
+
 			var o ops.Op
 			if err := c.Get(ctx, "/v1/ops/"+string(nonce), &o); err != nil {
 				return err
@@ -43,6 +44,7 @@ writ submit or writ inspect has printed.`,
 			return a.Show(o, func(w io.Writer) { opText(w, o) })
 		}),
 	}
+
 	asof.Register(a.Console, cmd, &f, asof.Ops)
 	return cmd
 }

@@ -71,6 +71,7 @@ Exit codes:
 				}
 				return a.submit(cmd.Context(), f, d)
 			}
+
 			if odd := console.Given(cmd, writfile.FlagNames()...); len(odd) > 0 {
 				return console.Usagef("%s: can't be combined with a writ file", odd[0])
 			}
@@ -81,6 +82,7 @@ Exit codes:
 			return a.submit(cmd.Context(), f, d)
 		},
 	}
+
 	f.client.Register(cmd)
 	f.what.Register(cmd, "")
 	writfile.HideSignedFlags(cmd)

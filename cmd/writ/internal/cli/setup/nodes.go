@@ -33,7 +33,7 @@ func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, hos
 	return systemd.EnableRenewalTimer(ctx, path, filepath.Join(filepath.Dir(path), pagecert.SourceName))
 }
 
-// addNodes puts the addresses of all nodes of a cluster into the configuration. Without its own, a
+// addNodes puts the addresses of all nodes of a cluster into the configuration. Without its own address, a
 // node can't confirm that a lost request is void.
 func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host *setupSession) error {
 	nodes, err := host.reader.Typed().Members(ctx)
@@ -49,6 +49,7 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 			nodes[i].SSLFingerprint = c.SSLFingerprint
 		}
 	}
+
 	reached := config.Proxmox{
 		TrustFile:    p.TrustFile,
 		CAFile:       p.CAFile,
@@ -58,6 +59,7 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 	if reached.Nodes == nil {
 		reached.Nodes = make(map[string]string)
 	}
+
 	var failed map[string]string
 	for _, addressOf := range []func(string, *api.NodeStatus) string{addressByName, hostchoice.AddressByIP} {
 		if failed, err = host.reach(ctx, &reached, nodes, addressOf); err != nil {
@@ -68,6 +70,7 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 		a.Say("Node %s could not be reached: %s\nRun writ setup again once it can, "+
 			"or add its address below host.proxmox.nodes in %s.", node, failed[node], path)
 	}
+
 	if len(reached.Nodes) == len(p.Nodes) {
 		return nil
 	}
@@ -82,7 +85,7 @@ func (s *setupSession) reach(
 	conf := s.conf
 	conf.Nodes, failed = make(map[string]string), make(map[string]string)
 	fingerprints := make(map[string]string)
-	var listed hosttrust.Record // by the node that is trusted
+	var listed hosttrust.Record // the certificates that the trusted node lists
 	for _, n := range nodes {
 		if reached.Nodes[n.Name] != "" {
 			continue
@@ -98,6 +101,7 @@ func (s *setupSession) reach(
 			fingerprints[n.Name] = n.SSLFingerprint
 		}
 	}
+
 	conf.Fingerprints = slices.AppendSeq(slices.Clone(conf.Fingerprints), maps.Values(fingerprints))
 	conf.TLSAt = nil
 	if reached.FollowsRenewals() {
@@ -108,11 +112,13 @@ func (s *setupSession) reach(
 			return listed.TLSAt(address)
 		}
 	}
+
 	reader, err := proxmox.New(conf, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer reader.Close()
+
 	for _, e := range reader.CheckEndpoints(ctx)[1:] { // the first is the one that answers
 		switch {
 		case e.Err != nil:

@@ -30,6 +30,7 @@ func (f initFlags) fill(ledger string) *strings.Replacer {
 	if f.state != "" {
 		state, secrets = f.state+"/", credentialsFolder+"/"
 	}
+
 	host := f.host
 	if f.pvesim == "" {
 		on := namesOnHost(ledger)
@@ -38,10 +39,12 @@ func (f initFlags) fill(ledger string) *strings.Replacer {
 			User: on.launcher, PasswordFile: secrets + "proxmox-password", RolePrefix: on.roles,
 		}
 	}
+
 	self := noGuestOfItsOwn
 	if f.within != "" {
 		self = "self:\n  guests: [" + f.within + "]\n"
 	}
+
 	return strings.NewReplacer(
 		noGuestOfItsOwn, self,
 		"@url@", host.URL, "@nodes@", nodesSection(host.Nodes), "@certificate@", certificateSection(host),

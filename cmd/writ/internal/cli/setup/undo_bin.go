@@ -27,6 +27,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	if err != nil {
 		return fmt.Errorf("nothing was removed: read the recycle bin: %w", err)
 	}
+
 	if list.Unreadable > 0 {
 		a.Say("Warning: %s an unreadable record, and may keep the marks of the recycle bin. Check in Proxmox VE.",
 			console.Count(list.Unreadable, "guest has", "guests have"))
@@ -34,6 +35,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	if len(list.Guests) == 0 {
 		return nil
 	}
+
 	a.Say("These guests are in the recycle bin:\n")
 	for i := range list.Guests {
 		a.Say("  %s", apiclient.TargetText(list.Guests[i].Target, list.Guests[i].Name))
@@ -46,6 +48,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 			return errors.New("nothing was removed: first keep each guest (writ keep), or destroy it (writ bin destroy)")
 		}
 	}
+
 	var failed []error
 	for i := range list.Guests {
 		failed = append(failed, a.keepGuest(ctx, service, &list.Guests[i]))
@@ -53,6 +56,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	if err := errors.Join(failed...); err != nil {
 		return fmt.Errorf("%w\nNothing was removed. Run writ setup --undo again once writ bin lists no guest", err)
 	}
+
 	a.Say("")
 	return a.askToStop()
 }

@@ -64,6 +64,7 @@ Invalid signatures are rejected. Existing ones aren't checked here; the service 
 			return a.cosign(cmd.Context(), args[0], f)
 		},
 	}
+
 	f.Register(cmd)
 	cmd.Flags().StringVarP(&f.out, "out", "o", "", "file for the result (default: the file itself)")
 	return cmd
@@ -77,10 +78,12 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 	if err := files.CheckNew(f.out); err != nil {
 		return err
 	}
+
 	fmt.Fprintf(a.Err, "\n%s\n\n", cosignTitle(file))
 	file.Describe(a.Err, a.Now())
 	a.showEffect(ctx, file, "")
 	fmt.Fprintln(a.Err)
+
 	if f.PAE != "" {
 		pae, err := signedop.PAEOf(file.Raw)
 		if err != nil {
@@ -95,6 +98,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 		}
 		return f.WritePAE(a.Console, pae, file.Namespace(), "cosign "+files.ShellWord(path), res)
 	}
+
 	signed, err := f.AddTo(ctx, a.Console, file.Raw)
 	if errors.Is(err, signedop.ErrAlreadySigned) {
 		return fmt.Errorf("%w; a person counts once, so another one has to cosign", err)
@@ -102,6 +106,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 	if err != nil {
 		return err
 	}
+
 	if f.out == "" {
 		err = files.Replace(path, signed)
 		f.out = path
@@ -111,6 +116,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 	if err != nil {
 		return err
 	}
+
 	after, err := writfile.ParseFile(signed)
 	if err != nil {
 		return err
@@ -136,6 +142,7 @@ func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags)
 		file.Describe(a.Err, a.Now())
 		writs[i] = file.Raw
 	}
+
 	batch, err := signedop.BatchOf(writs...)
 	if err != nil {
 		return err
@@ -146,6 +153,7 @@ func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags)
 		Documents []op.Digest `json:"documents"`
 		PAE       string      `json:"pae_file,omitempty"`
 	}{paths, batch.Documents, f.PAE}
+
 	if f.PAE != "" {
 		pae, err := batch.PAE()
 		if err != nil {
@@ -153,6 +161,7 @@ func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags)
 		}
 		return f.WritePAE(a.Console, pae, signedop.BatchSSHNamespace, "cosign "+files.ShellWords(paths), res)
 	}
+
 	signed, err := f.AddToAll(ctx, a.Console, writs)
 	if err != nil {
 		return err
