@@ -77,7 +77,7 @@ func TestToolErrorsNameTheToolsFields(t *testing.T) {
 			expect("request_operation", object{"operation": operation, "reason": "OPS-1", "key": "key"}, field)
 		}
 		expect("request_operation", asking("two words", "OPS-1"), "key")
-		expect("request_operation", asking("key", "two\nlines"), "reason")
+		expect("request_operation", asking("key", "a bell\a"), "reason")
 		expect("follow_request", object{"request": "105"}, "request")
 		expect("withdraw_request", object{"request": "105", "reason": "not needed"}, "request")
 	})

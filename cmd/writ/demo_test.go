@@ -142,7 +142,7 @@ func TestDemoKeep(t *testing.T) {
 			t.Error("the summary says that a claim failed")
 		}
 	}
-	if kinds["scene"] != 10 || kinds["event"] != 8 || kinds["claim"] < 57 || kinds["summary"] != 1 {
+	if kinds["scene"] != 11 || kinds["event"] != 8 || kinds["claim"] < 59 || kinds["summary"] != 1 {
 		t.Errorf("%v objects, want all scenes, the four events of each op that is followed, all claims, and a summary", kinds)
 	}
 	resp, err := http.Get(said.URL + "/healthz") //nolint:noctx // the server ends with the test

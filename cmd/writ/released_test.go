@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -94,7 +95,7 @@ func (r *released) readAnswers(t *testing.T) {
 	r.open = make(map[string]bool)
 	for line := range bytes.Lines(data) {
 		var a answer
-		must(t, json.Unmarshal(line, &a))
+		must(t, json.Unmarshal(repeatWarning.ReplaceAll(line, nil), &a))
 		r.answers = append(r.answers, a)
 		if nonce, ok := strings.CutPrefix(a.Path, "/v1/applied/"); ok {
 			state := a.Answer["state"]
@@ -115,6 +116,9 @@ func (r *released) run(t *testing.T, code int, args ...string) []byte {
 	}
 	return out.Bytes()
 }
+
+// repeatWarning matches the warning of a repeat in a recorded answer. It ends when its writ expires.
+var repeatWarning = regexp.MustCompile(`,"remedy":"If it is repeated before [^"]*"`)
 
 // corrected are counts that the audit of a release got wrong.
 var corrected = map[string]map[string]any{
