@@ -37,7 +37,10 @@ func TestRefusedLoopAddsTwoEventsAMinute(t *testing.T) {
 		w.stop()
 
 		events := 0
-		for range w.memory.ReadStream(t.Context(), eventstore.StreamID(op.GateStream(w.who.Instance)), 0) {
+		for _, err := range w.memory.ReadStream(t.Context(), eventstore.StreamID(op.GateStream(w.who.Instance)), 0) {
+			if err != nil {
+				t.Fatal(err)
+			}
 			events++
 		}
 		single, counted := len(w.refusals()), w.counted(gate.Malformed)
