@@ -1,0 +1,34 @@
+package op
+
+import "time"
+
+// LedgerStream holds events about the ledger itself.
+const LedgerStream = "ledger"
+
+// TypeRollbackAccepted is the type of the events in LedgerStream.
+const TypeRollbackAccepted = "RollbackAccepted"
+
+// RollbackAccepted records that people accepted an older copy of the ledger. From then on writs must name Audience,
+// so those signed before can no longer run.
+type RollbackAccepted struct {
+	// Audience is 16 new random lower-case hex digits.
+	Audience string    `json:"audience"`
+	At       time.Time `json:"at"`
+	By       string    `json:"by"` // the system user who accepted it
+	Reason   string    `json:"reason"`
+	// Attempts lists credentials on the host that belong to attempts missing in this copy.
+	Attempts []string `json:"attempts,omitempty"`
+}
+
+// StoreStream holds events about the store itself, which are not copied when the ledger moves to another store.
+const StoreStream = "store"
+
+// TypeStoreClosed is the type of the events in StoreStream.
+const TypeStoreClosed = "StoreClosed"
+
+// StoreClosed records that the ledger has moved to another store.
+type StoreClosed struct {
+	At time.Time `json:"at"`
+	By string    `json:"by"` // the system user who moved it
+	To string    `json:"to"` // the new store, without secrets
+}
