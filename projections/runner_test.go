@@ -521,3 +521,18 @@ func TestRebuildSurvivesFailedClear(t *testing.T) {
 		}
 	})
 }
+
+func TestUnknownNoticeIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unknown := func(eventstore.Cursor) []eventstore.Notice { return []eventstore.Notice{{Kind: 99}} }
+		store := endless{storetest.NewMemory(ledger), unknown, nil}
+		r := projections.New(store, "memory", viewtest.NewMemory(), newTally(), quiet())
+		stop := start(t, r)
+		synctest.Wait()
+
+		if err := r.Lag().Err; err == nil || !strings.Contains(err.Error(), "unknown notice kind 99") {
+			t.Errorf("got error %v, want one about the notice", err)
+		}
+		_ = stop()
+	})
+}

@@ -392,3 +392,27 @@ func TestExtractConfig(t *testing.T) {
 	check(t, "with all rights on the storage alone", r.call("GET", path, "svc@pve!t", "").Reason,
 		"Permission check failed (/vms/105, VM.Backup)")
 }
+
+func TestBackupModeDefaultsToThatOfNode(t *testing.T) {
+	for body, want := range map[string]string{"vmid=105": "stop", "vmid=105&mode=snapshot": "snapshot"} {
+		r := newRig(t, pvesim.Pace{})
+		r.vm(105, 1, func(g *pvesim.Guest) { g.Running = true })
+		r.sim.SetBackupDefaults("pve1", map[string]string{"mode": "stop"})
+
+		log := r.call("GET", "/nodes/pve1/tasks/"+r.dumps(body)+"/log", admin, "").Body
+		if !strings.Contains(string(log), "backup mode: "+want) {
+			t.Errorf("%s: got log %s, want mode %s", body, log, want)
+		}
+	}
+}
+
+func TestBackupTimesOutBehindAnother(t *testing.T) {
+	r := newRig(t, pvesim.Pace{})
+	r.vm(105, 1)
+	r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "vzdump", Stage: "archive"})
+	r.dumps("vmid=105")
+
+	second := r.dumps("vmid=105")
+	r.clock.Advance(4 * time.Hour)
+	check(t, "exit", r.exit(second), "can't acquire lock '/var/run/vzdump.lock' - got timeout")
+}

@@ -3,6 +3,7 @@ package audit_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -110,5 +111,41 @@ func TestRelayRejectsOtherExports(t *testing.T) {
 		if _, err := resume().Relay(bytes.NewReader(tt.with), nil); err == nil || !strings.Contains(err.Error(), tt.says) {
 			t.Errorf("%s: got %v, want %q", name, err, tt.says)
 		}
+	}
+}
+
+// A flakyWriter fails once, after a number of successful writes.
+type flakyWriter struct{ successes int }
+
+func (w *flakyWriter) Write(p []byte) (int, error) {
+	w.successes--
+	if w.successes == -1 {
+		return 0, io.ErrShortWrite
+	}
+	return len(p), nil
+}
+
+func TestRelayReturnsWriteErrors(t *testing.T) {
+	whole := export(t, wholeEvents(t))
+	for successes := range 2 { // the header, and then an event
+		x := audit.NewExporter(&flakyWriter{successes}, ledger, eventstore.Cursor{})
+		if _, err := x.Relay(bytes.NewReader(whole), nil); !errors.Is(err, io.ErrShortWrite) {
+			t.Errorf("after %d writes: got error %v, want the writer's", successes, err)
+		}
+	}
+}
+
+func TestRelayReportsProgress(t *testing.T) {
+	events := make(list, audit.ProgressEvery+1)
+	for i := range events {
+		events[i] = eventstore.Recorded{Stream: "s", Type: "Happened", Position: eventstore.Position(i + 1)}
+	}
+
+	var got []audit.Progress
+	x := audit.NewExporter(io.Discard, ledger, eventstore.Cursor{})
+	_, err := x.Relay(bytes.NewReader(export(t, events)), func(p audit.Progress) { got = append(got, p) })
+
+	if err != nil || len(got) != 1 || got[0].Events != audit.ProgressEvery || got[0].Done == 0 {
+		t.Errorf("got %+v and error %v, want one report after %d events", got, err, audit.ProgressEvery)
 	}
 }

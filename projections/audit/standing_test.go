@@ -308,4 +308,5 @@ func TestWhyNamesTheStandingOrder(t *testing.T) {
 			t.Errorf("findings %+v, and the story says %s", story.Findings, details)
 		}
 	}
+	wantWhyFailsWithAnyRead(t, w.Memory, n)
 }

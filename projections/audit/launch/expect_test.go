@@ -1,6 +1,7 @@
 package launch_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -32,6 +33,28 @@ func TestUnmetComparesUID(t *testing.T) {
 	} {
 		if got := found(c.expect, c.seen); (len(got) > 0) != c.unmet {
 			t.Errorf("%s: got differences %v, want some: %t", name, got, c.unmet)
+		}
+	}
+}
+
+func TestUnmetReportsMissingOrReplacedSubject(t *testing.T) {
+	in := op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Disk: "/dev/sdb"}}
+	disk := signedop.Expect{Disk: &signedop.DiskExpect{WWN: "0x1"}}
+	for _, c := range []struct {
+		expect signedop.Expect
+		seen   *op.DiskSeen
+		want   string
+	}{
+		{signedop.Expect{Archive: &signedop.VolumeExpect{}}, nil, "archive not there"},
+		{signedop.Expect{Volume: &signedop.VolumeExpect{}}, nil, "volume not there"},
+		{signedop.Expect{Pool: &signedop.PoolExpect{}}, nil, "pool not there"},
+		{disk, nil, "disk not there"},
+		{disk, &op.DiskSeen{Path: "/dev/sdc", WWN: "0x1"}, "disk not there"},
+		{disk, &op.DiskSeen{Path: "/dev/sdb", WWN: "0x2"}, "disk wwn 0x2"},
+	} {
+		got := launch.Unmet(c.expect, in, op.Observed{Node: "pve1", Disk: c.seen})
+		if !slices.ContainsFunc(got, func(d launch.Difference) bool { return d.Found == c.want }) {
+			t.Errorf("got %v, want %q", got, c.want)
 		}
 	}
 }
