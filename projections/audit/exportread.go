@@ -76,6 +76,14 @@ func (l *lineReader) next() ([]byte, error) {
 	}
 }
 
+// digestBeforeManifest returns the digest of all lines so far if the manifest is next. Otherwise it returns zero.
+func (l *lineReader) digestBeforeManifest() op.Digest {
+	if next, err := l.in.Peek(len(manifestStart)); err == nil && string(next) == manifestStart {
+		return op.Digest(l.sum.Sum(nil))
+	}
+	return op.Digest{}
+}
+
 // An IncompleteError describes what an export lacks.
 type IncompleteError struct{ Expected, Found string }
 
@@ -148,76 +156,91 @@ func (x *Export) LedgerID() eventstore.LedgerID { return x.header.Ledger }
 // Progress implements Reader, in bytes.
 func (x *Export) Progress() (done, total uint64) { return x.file.read.Load(), x.size }
 
-// Events implements Reader. An *IncompleteError describes what is missing, such as by the manifest. More elements may
-// follow it.
+// Events implements Reader. An *IncompleteError describes what is missing, such as events that the manifest counts.
+// More elements may follow it.
 func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
-		read := Manifest{Ledger: x.header.Ledger, After: x.header.After, Last: x.header.After}
 		if x.header.After > 0 {
 			found := fmt.Sprintf("one that starts after position %d", x.header.After)
 			if !yield(eventstore.Recorded{}, &IncompleteError{"an export from the ledger's beginning", found}) {
 				return
 			}
 		}
-		for readable := x.lines.number; ctx.Err() == nil; {
-			if x.lines.number-readable >= maxBadLines {
-				found := fmt.Sprintf("%d unreadable lines in a row after line %d, so the rest wasn't read", maxBadLines, readable)
-				yield(eventstore.Recorded{}, &IncompleteError{"the lines of an export", found})
+
+		x.readBody(ctx, filter, yield)
+	}
+}
+
+// readBody yields the events and errors of the lines after the header.
+func (x *Export) readBody(ctx context.Context, filter eventstore.Filter, yield func(eventstore.Recorded, error) bool) {
+	read := Manifest{Ledger: x.header.Ledger, After: x.header.After, Last: x.header.After}
+	lastReadable := x.lines.number
+	for ctx.Err() == nil {
+		if x.lines.number-lastReadable >= maxBadLines {
+			yield(eventstore.Recorded{}, tooManyBadLines(lastReadable))
+			return
+		}
+
+		read.SHA256 = x.lines.digestBeforeManifest()
+		line, err := x.lines.next()
+		switch {
+		case errors.Is(err, errLineTooLong):
+			if !yield(eventstore.Recorded{}, x.unreadable(read.Last, err.Error())) {
 				return
 			}
-			read.SHA256 = op.Digest{} // of all lines before the manifest
-			before := x.lines.sum
-			if next, err := x.lines.in.Peek(len(manifestStart)); err == nil && string(next) == manifestStart {
-				read.SHA256 = op.Digest(before.Sum(nil))
-			}
-			line, err := x.lines.next()
-			switch {
-			case errors.Is(err, errLineTooLong):
-				if !yield(eventstore.Recorded{}, x.unreadable(read.Last, err.Error())) {
-					return
-				}
+			continue
+		case err != nil:
+			yield(eventstore.Recorded{}, explainEarlyEnd(err))
+			return
+		}
+
+		e, gap, manifest, err := parseLine(line)
+		if err == nil {
+			lastReadable = x.lines.number
+		}
+
+		switch {
+		case err != nil:
+			err = x.unreadable(read.Last, err.Error())
+		case manifest != nil:
+			x.end(read, *manifest, yield)
+			return
+		case gap != nil:
+			read.Unreadable++
+			err = x.unreadable(gap.Position, "the store couldn't read it either: "+SafeLine(gap.Why))
+		default:
+			read.Events++
+			read.Last = uint64(e.Position)
+			if !filter.Passes(e.Stream) {
 				continue
-			case errors.Is(err, io.EOF):
-				found := "an end without one: the export was cut off or is not finished"
-				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", found})
-				return
-			case errors.Is(err, errLineCutOff):
-				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", "a line that was cut off"})
-				return
-			case errors.Is(err, io.ErrUnexpectedEOF):
-				err = fmt.Errorf("read an export: the connection broke, which says nothing about the ledger; try again: %w", err)
-				yield(eventstore.Recorded{}, err)
-				return
-			case err != nil:
-				yield(eventstore.Recorded{}, fmt.Errorf("read an export: %w", err))
-				return
-			}
-			e, gap, manifest, err := parseLine(line)
-			if err == nil {
-				readable = x.lines.number
-			}
-			switch {
-			case err != nil:
-				err = x.unreadable(read.Last, err.Error())
-			case manifest != nil:
-				x.end(read, *manifest, yield)
-				return
-			case gap != nil:
-				read.Unreadable++
-				err = x.unreadable(gap.Position, "the store couldn't read it either: "+SafeLine(gap.Why))
-			default:
-				read.Events++
-				read.Last = uint64(e.Position)
-				if !filter.Passes(e.Stream) {
-					continue
-				}
-			}
-			if !yield(e, err) {
-				return
 			}
 		}
-		yield(eventstore.Recorded{}, ctx.Err())
+
+		if !yield(e, err) {
+			return
+		}
 	}
+
+	yield(eventstore.Recorded{}, ctx.Err())
+}
+
+func tooManyBadLines(after int) error {
+	found := fmt.Sprintf("%d unreadable lines in a row after line %d, so the rest wasn't read", maxBadLines, after)
+	return &IncompleteError{"the lines of an export", found}
+}
+
+// explainEarlyEnd returns the error to report when reading fails before the manifest.
+func explainEarlyEnd(err error) error {
+	switch {
+	case errors.Is(err, io.EOF):
+		found := "an end without one: the export was cut off or is not finished"
+		return &IncompleteError{"a manifest at the end", found}
+	case errors.Is(err, errLineCutOff):
+		return &IncompleteError{"a manifest at the end", "a line that was cut off"}
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return fmt.Errorf("read an export: the connection broke, which says nothing about the ledger; try again: %w", err)
+	}
+	return fmt.Errorf("read an export: %w", err)
 }
 
 // unreadable returns the error for the line that was just read.
