@@ -38,57 +38,114 @@ func (e *Engine) readGuestRecord(ctx context.Context, c job.ReadGuestRecord) job
 	return r
 }
 
-// readStreams fills in what follows from the stream of an op's guest and, for a volume, from its own.
-func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner bin.Guest, r *job.GuestRecordRead) (err error) {
+// readStreams fills in r from the stream of an op's guest and, if the target is a volume, from the volume's stream.
+func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner bin.Guest, r *job.GuestRecordRead) error {
 	doc := c.Document
-	own := owner
-	streams := []bin.Guest{owner}
-
-	waits := doc.SetAside != ""
-	if waits {
+	if doc.SetAside != "" {
 		stay, err := bin.LoadStay(ctx, e.cfg.Store, doc.SetAside)
 		r.Record = stay.SetAside
 		if err != nil || r.Record == nil {
 			return err // the gate refuses a guest that was never put into the recycle bin
 		}
-	} else {
-		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
-		waits, err = e.cfg.Waits(ctx, doc.Nonce)
-		if err != nil {
-			return err
-		}
 	}
 
-	if e.cfg.DelayedPlan != nil && doc.StandingOrder == "" {
-		plan, delayed, err := e.cfg.DelayedPlan(ctx, doc.Nonce)
-		if err != nil {
-			return err
-		}
-		r.Delayed = delayed
-		r.Shown = host.UnreadIn(plan)
+	waits, err := e.waitsForItsDay(ctx, doc)
+	if err != nil {
+		return err
+	}
+	if err := e.readDelayedPlan(ctx, doc, r); err != nil {
+		return err
 	}
 
+	streams := targetStreams{owner: owner, waits: waits}
 	if doc.Target.Guest == nil {
-		own, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target))
-		if err != nil {
+		if err := e.readVolumeAndOwner(ctx, c, &streams, r); err != nil {
 			return err
-		}
-		streams = append(streams, own)
-		if waits || owner.Events > 0 || own.Events > 0 {
-			r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner)
-			if err != nil {
-				return err
-			}
 		}
 	}
 
+	if err := e.readKeepsAndHolds(ctx, doc, streams, r); err != nil {
+		return err
+	}
+
+	if !waits {
+		return nil
+	}
+	return e.readOwnWait(ctx, doc, streams.own(), r)
+}
+
+// targetStreams holds the streams of an op's target.
+type targetStreams struct {
+	owner  bin.Guest  // the guest that is the target, or that owns it
+	volume *bin.Guest // nil if the target is a guest
+	waits  bool       // the op waits for its day in the target's own stream
+}
+
+// own returns the stream of the target itself.
+func (s targetStreams) own() bin.Guest {
+	if s.volume == nil {
+		return s.owner
+	}
+	return *s.volume
+}
+
+func (s targetStreams) all() []bin.Guest {
+	if s.volume == nil {
+		return []bin.Guest{s.owner}
+	}
+	return []bin.Guest{s.owner, *s.volume}
+}
+
+// waitsForItsDay reports whether an op may only run after a wait.
+func (e *Engine) waitsForItsDay(ctx context.Context, doc signedop.Document) (bool, error) {
+	if doc.SetAside != "" {
+		return true, nil
+	}
+	// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
+	return e.cfg.Waits(ctx, doc.Nonce)
+}
+
+// readDelayedPlan adds whether the op's request was made for a later time, and what its plan showed as unread.
+func (e *Engine) readDelayedPlan(ctx context.Context, doc signedop.Document, r *job.GuestRecordRead) error {
+	if e.cfg.DelayedPlan == nil || doc.StandingOrder != "" {
+		return nil
+	}
+
+	plan, delayed, err := e.cfg.DelayedPlan(ctx, doc.Nonce)
+	if err != nil {
+		return err
+	}
+	r.Delayed = delayed
+	r.Shown = host.UnreadIn(plan)
+	return nil
+}
+
+// readVolumeAndOwner adds a volume's stream to s. If the op waits or either stream has events, it also reads the
+// volume's owner from the host.
+func (e *Engine) readVolumeAndOwner(ctx context.Context, c job.ReadGuestRecord, s *targetStreams, r *job.GuestRecordRead) error {
+	volume, err := bin.Load(ctx, e.cfg.Store, bin.StreamOf(c.Document.Target))
+	if err != nil {
+		return err
+	}
+	s.volume = &volume
+
+	if s.waits || s.owner.Events > 0 || volume.Events > 0 {
+		r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner)
+	}
+	return err
+}
+
+// readKeepsAndHolds adds the keeps and the holds that can stop an op.
+func (e *Engine) readKeepsAndHolds(ctx context.Context, doc signedop.Document, s targetStreams, r *job.GuestRecordRead) error {
+	streams := s.all()
 	for _, g := range streams {
 		if err := e.readKeeps(ctx, doc, g, r); err != nil {
 			return err
 		}
 	}
 
-	if !waits || doc.StandingOrder != "" { // a volume's wait doesn't strand an owner whose day people have approved, too
+	// A waiting volume doesn't strand its owner if people have also approved the owner's day.
+	if !s.waits || doc.StandingOrder != "" {
 		volumes, err := bin.WaitingVolumes(ctx, e.cfg.Store, doc.Intent(), doc.Expect.Volumes)
 		if err != nil {
 			return err
@@ -96,18 +153,22 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		streams = append(streams, volumes...)
 	}
 
+	var err error
 	r.Holds, err = e.holdsAgainst(ctx, doc, streams)
-	if err != nil || !waits {
-		return err
-	}
+	return err
+}
 
+// readOwnWait adds the op's wait and the disks that were listed for it. It fails unless the wait has released the op.
+func (e *Engine) readOwnWait(ctx context.Context, doc signedop.Document, own bin.Guest, r *job.GuestRecordRead) error {
 	r.Wait = &own
 	if g := doc.Target.Guest; g != nil && own.Began != nil {
-		r.Disks, err = bin.LoadDisks(ctx, e.cfg.Store, g.VMID, own.Began.Since)
+		disks, err := bin.LoadDisks(ctx, e.cfg.Store, g.VMID, own.Began.Since)
 		if err != nil {
 			return err
 		}
+		r.Disks = disks
 	}
+
 	return e.checkReleased(ctx, own, doc.Nonce, r.Owner)
 }
 
