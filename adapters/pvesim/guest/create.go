@@ -15,99 +15,187 @@ import (
 // createGuest is POST of a guest: a new one or a restore.
 func createGuest(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
-		s, vmid := c.s, c.VMID()
-		archive := c.Params["archive"]
-		switch {
-		case kind == cluster.QEMU && archive != "" && archive != "0", kind == cluster.LXC && c.On("restore"):
-			s.Restore(c.Call, kind)
+		if c.isRestore(kind) {
+			c.s.Restore(c.Call, kind)
 			return
 		}
-		if kind == cluster.QEMU && c.Has("args") && c.Auth != cluster.RootUser {
-			c.Fail("only root can set 'args' config")
+
+		create := &creation{call: c, kind: kind, vmid: c.VMID()}
+		create.old = create.overwrittenGuest()
+		if !create.admit() {
 			return
 		}
-		if !c.Node.Quorate {
-			c.Fail("cluster not ready - no quorum?")
-			return
-		}
-		if kind == cluster.QEMU {
-			if text := c.s.MayCreate(c.Call, false); text != "" {
-				c.Forbid(text)
-				return
-			}
-		}
-		// With force the host accepts a VMID in use on its own node, even without an archive
-		// (pve-guest-common AbstractConfig.pm#create_and_lock_config).
-		old := s.GuestOn(c.Node, kind, vmid)
-		if old != nil && (kind != cluster.QEMU || !c.On("force")) {
-			old = nil
-		}
-		if ref, taken := c.Node.Exists(vmid); taken && old == nil {
-			text := ref.Kind.Word() + " " + strconv.Itoa(vmid) + " already exists on node '" + ref.Node + "'"
-			if kind == cluster.QEMU {
-				text = "unable to create VM " + strconv.Itoa(vmid) + " - " + text
-			}
+
+		config := create.requestedConfig()
+		if text := create.whyStorageUnusable(config); text != "" {
 			c.Fail(text)
 			return
 		}
-		if kind == cluster.LXC {
-			if text := c.s.MayCreate(c.Call, false); text != "" {
-				c.Forbid(text)
-				return
-			}
-			if name, bad := s.storages.VolumeNamed(c.Params["ostemplate"]); bad == "" && name.Content != "vztmpl" {
-				c.Fail("unable to use volume " + c.Params["ostemplate"] + " - content type needs to be 'vztmpl'")
-				return
-			}
-		}
-		if old != nil && old.Locked() != "" {
-			c.Fail("unable to create VM " + strconv.Itoa(vmid) + " - " + old.Locked())
-			return
-		}
-		if text := s.cluster.RefuseVMID(vmid); text != "" && old == nil {
-			c.Fail("unable to create " + kind.Word() + " " + strconv.Itoa(vmid) + " - " + text)
-			return
-		}
-		set, _ := c.changes()
-		if kind == cluster.LXC && set["rootfs"] == "" {
-			set["rootfs"] = cmp.Or(c.Params["storage"], "local") + ":4"
-		}
-		for _, k := range slices.Sorted(maps.Keys(set)) {
-			v := set[k]
-			if store, _, ok := storage.ParseAllocation(kind, v); ok && cluster.DriveKey.MatchString(k) {
-				if text := s.storages.Usable(store, c.Node); text != "" {
-					c.Fail(text)
-					return
-				}
-			}
-		}
+
 		c.ReportAdmission()
-		// The VMID is in use before the worker runs.
-		g := old
-		if old == nil {
-			g = s.Insert(c.Node, kind, vmid, map[string]string{"lock": "create"})
-		}
-		if p := set["pool"]; p != "" {
-			s.cluster.Users.SetPool(vmid, p)
-		}
-		for _, k := range restoreOptions {
-			delete(set, k)
-		}
-		startIt := c.On("start")
-		c.s.tasks.Fork(c.Call, kind.Prefix()+"create", strconv.Itoa(vmid), s.tasks.StartStage(),
-			cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-				if old != nil {
-					lost := *old
-					s.RecordEffect(t, cluster.GuestOverwritten, &lost, "")
-					s.BecomeAnother(old)
-				}
-				failure := s.build(t, g, set, startIt)
-				if failure == "" && c.On("ha-managed") {
-					s.manageByHA(g.VMID, startIt)
-				}
-				return failure
-			}))
+		create.fork(config)
 	}
+}
+
+func (c *call) isRestore(kind cluster.GuestKind) bool {
+	if kind == cluster.LXC {
+		return c.On("restore")
+	}
+	archive := c.Params["archive"]
+	return archive != "" && archive != "0"
+}
+
+// A creation is a call that makes a new guest.
+type creation struct {
+	*call
+
+	kind cluster.GuestKind
+	vmid int
+	old  *Guest // the guest to overwrite, or nil
+}
+
+// overwrittenGuest returns the VM that the new one replaces, or nil. With force the host accepts a VMID in use on its
+// own node, even without an archive.
+// (pve-guest-common AbstractConfig.pm#create_and_lock_config)
+func (c *creation) overwrittenGuest() *Guest {
+	if c.kind != cluster.QEMU || !c.On("force") {
+		return nil
+	}
+	return c.s.GuestOn(c.Node, c.kind, c.vmid)
+}
+
+// admit runs the host's checks, whose order depends on the kind of guest. A check that fails answers the call and
+// returns false.
+func (c *creation) admit() bool {
+	if c.kind == cluster.QEMU {
+		return c.checkArgs() && c.checkQuorum() && c.checkRights() && c.checkUnused() && c.checkReservable()
+	}
+	return c.checkQuorum() && c.checkUnused() && c.checkRights() && c.checkTemplate() && c.checkReservable()
+}
+
+func (c *creation) checkArgs() bool {
+	if c.Has("args") && c.Auth != cluster.RootUser {
+		c.Fail("only root can set 'args' config")
+		return false
+	}
+	return true
+}
+
+func (c *creation) checkQuorum() bool {
+	if !c.Node.Quorate {
+		c.Fail("cluster not ready - no quorum?")
+		return false
+	}
+	return true
+}
+
+func (c *creation) checkRights() bool {
+	if text := c.s.MayCreate(c.Call, false); text != "" {
+		c.Forbid(text)
+		return false
+	}
+	return true
+}
+
+// checkUnused rejects a VMID that is in use, unless the call overwrites its guest.
+func (c *creation) checkUnused() bool {
+	ref, taken := c.Node.Exists(c.vmid)
+	if !taken || c.old != nil {
+		return true
+	}
+
+	text := ref.Kind.Word() + " " + strconv.Itoa(c.vmid) + " already exists on node '" + ref.Node + "'"
+	if c.kind == cluster.QEMU {
+		text = c.unableToCreate(text)
+	}
+	c.Fail(text)
+	return false
+}
+
+func (c *creation) checkTemplate() bool {
+	template := c.Params["ostemplate"]
+	if name, bad := c.s.storages.VolumeNamed(template); bad == "" && name.Content != "vztmpl" {
+		c.Fail("unable to use volume " + template + " - content type needs to be 'vztmpl'")
+		return false
+	}
+	return true
+}
+
+// checkReservable rejects the VMID of a locked guest, and a free VMID that the cluster doesn't allow.
+func (c *creation) checkReservable() bool {
+	var text string
+	if c.old != nil {
+		text = c.old.Locked()
+	} else {
+		text = c.s.cluster.RefuseVMID(c.vmid)
+	}
+
+	if text != "" {
+		c.Fail(c.unableToCreate(text))
+		return false
+	}
+	return true
+}
+
+func (c *creation) unableToCreate(why string) string {
+	return "unable to create " + c.kind.Word() + " " + strconv.Itoa(c.vmid) + " - " + why
+}
+
+// requestedConfig returns the keys that the call sets, with a default root disk for a container.
+func (c *creation) requestedConfig() map[string]string {
+	config, _ := c.changes()
+	if c.kind == cluster.LXC && config["rootfs"] == "" {
+		config["rootfs"] = cmp.Or(c.Params["storage"], "local") + ":4"
+	}
+	return config
+}
+
+// whyStorageUnusable returns why the storage of a new disk can't be used, or "".
+func (c *creation) whyStorageUnusable(config map[string]string) string {
+	for _, key := range slices.Sorted(maps.Keys(config)) {
+		store, _, ok := storage.ParseAllocation(c.kind, config[key])
+		if !ok || !cluster.DriveKey.MatchString(key) {
+			continue
+		}
+		if text := c.s.storages.Usable(store, c.Node); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// fork reserves the VMID, and starts the task that builds the guest.
+func (c *creation) fork(config map[string]string) {
+	s := c.s
+
+	// The VMID is in use before the worker runs.
+	g := c.old
+	if g == nil {
+		g = s.Insert(c.Node, c.kind, c.vmid, map[string]string{"lock": "create"})
+	}
+	if pool := config["pool"]; pool != "" {
+		s.cluster.Users.SetPool(c.vmid, pool)
+	}
+
+	for _, key := range restoreOptions {
+		delete(config, key)
+	}
+
+	startIt := c.On("start")
+	s.tasks.Fork(c.Call, c.kind.Prefix()+"create", strconv.Itoa(c.vmid), s.tasks.StartStage(),
+		cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
+			if c.old != nil {
+				lost := *c.old
+				s.RecordEffect(t, cluster.GuestOverwritten, &lost, "")
+				s.BecomeAnother(c.old)
+			}
+
+			failure := s.build(t, g, config, startIt)
+			if failure == "" && c.On("ha-managed") {
+				s.manageByHA(g.VMID, startIt)
+			}
+			return failure
+		}))
 }
 
 // build makes the volumes and then the config.
