@@ -95,64 +95,92 @@ const backupLockTimeout = 180 * time.Minute
 // without a task.
 // (pve-manager: PVE::API2::VZDump#vzdump)
 func startBackup(c *backupCall) {
-	s, r := c.s, c.Rights()
-	if c.Auth != cluster.RootUser {
-		errs := map[string]string{}
-		for _, k := range []string{"dumpdir", "job-id", "script", "tmpdir"} {
-			if c.Has(k) {
-				errs[k] = "Only root may set this option."
-			}
-		}
-		if len(errs) > 0 {
-			c.FailParams(errs)
-			return
-		}
-		refusal := ""
-		if c.Has("bwlimit") || c.Has("ionice") || c.Has("performance") {
-			refusal = r.All("/", "Sys.Modify")
-		}
-		if c.Has("prune-backups") {
-			refusal = cmp.Or(refusal, r.All("/storage/"+c.backupStore(), "Datastore.Allocate"))
-		}
-		if refusal != "" {
-			c.Forbid(refusal)
-			return
-		}
+	if c.Auth != cluster.RootUser && !c.maySetOptions() {
+		return
 	}
 	if c.Has("node") && c.Params["node"] != c.Node.Name {
 		c.OK("OK")
 		return
 	}
-	b := &backup{s: s, auth: c.Auth, params: maps.Clone(c.Params), store: c.backupStore()}
-	if mode := c.Node.BackupDefaults["mode"]; mode != "" && !c.Has("mode") {
-		b.params["mode"] = mode
-	}
-	b.vmids, b.elsewhere = c.included()
+
+	b := c.newBackup()
+	rights := c.Rights()
 	if c.On("stop") {
-		if text := r.All("/nodes/"+c.Node.Name, "Sys.Modify"); text != "" {
+		if text := rights.All("/nodes/"+c.Node.Name, "Sys.Modify"); text != "" {
 			c.Forbid(text)
 			return
 		}
 		c.ReportAdmission()
-		for _, t := range c.s.tasks.LogOf(c.Node).Running() {
-			if t.Type == "vzdump" {
-				t.Interrupt()
-			}
-		}
+		c.interruptBackups()
 	}
+
 	if len(b.vmids) == 0 && (c.On("stop") || !c.On("all")) {
 		c.OK("OK")
 		return
 	}
-	if text := r.All("/storage/"+b.store, "Datastore.AllocateSpace"); text != "" {
+	if text := rights.All("/storage/"+b.store, "Datastore.AllocateSpace"); text != "" {
 		c.Forbid(text)
 		return
 	}
+
+	c.forkBackup(b)
+}
+
+// maySetOptions reports whether a caller other than root may set the given options. If not, it answers the call.
+func (c *backupCall) maySetOptions() bool {
+	errs := map[string]string{}
+	for _, k := range []string{"dumpdir", "job-id", "script", "tmpdir"} {
+		if c.Has(k) {
+			errs[k] = "Only root may set this option."
+		}
+	}
+	if len(errs) > 0 {
+		c.FailParams(errs)
+		return false
+	}
+
+	rights := c.Rights()
+	refusal := ""
+	if c.Has("bwlimit") || c.Has("ionice") || c.Has("performance") {
+		refusal = rights.All("/", "Sys.Modify")
+	}
+	if c.Has("prune-backups") {
+		refusal = cmp.Or(refusal, rights.All("/storage/"+c.backupStore(), "Datastore.Allocate"))
+	}
+	if refusal != "" {
+		c.Forbid(refusal)
+		return false
+	}
+	return true
+}
+
+// newBackup returns the job that the call describes. The mode defaults to the node's.
+func (c *backupCall) newBackup() *backup {
+	b := &backup{s: c.s, auth: c.Auth, params: maps.Clone(c.Params), store: c.backupStore()}
+	if mode := c.Node.BackupDefaults["mode"]; mode != "" && !c.Has("mode") {
+		b.params["mode"] = mode
+	}
+	b.vmids, b.elsewhere = c.included()
+	return b
+}
+
+// interruptBackups interrupts the backups that are running on the node.
+func (c *backupCall) interruptBackups() {
+	for _, t := range c.s.tasks.LogOf(c.Node).Running() {
+		if t.Type == "vzdump" {
+			t.Interrupt()
+		}
+	}
+}
+
+// forkBackup starts the job's task, which first waits for the node's backup lock.
+func (c *backupCall) forkBackup(b *backup) {
 	id := ""
 	if len(b.vmids) == 1 {
 		id = strconv.Itoa(b.vmids[0])
 	}
-	c.s.tasks.Fork(c.Call, "vzdump", id, s.tasks.StartStage(),
+
+	c.s.tasks.Fork(c.Call, "vzdump", id, c.s.tasks.StartStage(),
 		cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
 			t.TakeLock(cluster.LockKey{Node: t.Node.Name, Name: "vzdump"}, backupLockTimeout,
 				func(string) string { return "can't acquire lock '/var/run/vzdump.lock' - got timeout" }, resume)
