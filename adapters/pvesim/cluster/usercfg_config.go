@@ -128,10 +128,11 @@ func (a *UserConfig) Token(auth string) *Token {
 // replaces those above it. Entries of a user hide those of its groups.
 // (pve-access-control: PVE::AccessControl::roles)
 func (a *UserConfig) rolesByACL(auth, path string) map[string]bool {
-	userid, tok := SplitToken(auth)
 	if auth == RootUser {
 		return map[string]bool{"Administrator": true}
 	}
+
+	userid, tok := SplitToken(auth)
 	if tok != "" {
 		t := a.Token(auth)
 		if t == nil {
@@ -141,42 +142,50 @@ func (a *UserConfig) rolesByACL(auth, path string) map[string]bool {
 			return a.rolesByACL(userid, path)
 		}
 	}
+
 	var roles map[string]bool
 	walk(path, func(at string, final bool) {
-		n := a.ACL[at]
-		if n == nil {
-			return
-		}
-		if tok != "" {
-			if r := effective(n.Tokens[auth], final); r != nil {
-				roles = r
-			}
-			return
-		}
-		if r := effective(n.Users[auth], final); r != nil {
-			roles = r
-			return
-		}
-		var merged map[string]bool
-		for g, granted := range n.Groups {
-			if !a.Groups[g][auth] {
-				continue
-			}
-			for role, propagate := range effective(granted, final) {
-				if merged == nil {
-					merged = map[string]bool{}
-				}
-				merged[role] = propagate
-			}
-		}
-		if merged != nil {
-			roles = merged
+		if granted := a.rolesInEntry(a.ACL[at], auth, final); granted != nil {
+			roles = granted
 		}
 	})
-	if p, denied := roles["NoAccess"]; denied {
-		return map[string]bool{"NoAccess": p}
+
+	if propagate, denied := roles["NoAccess"]; denied {
+		return map[string]bool{"NoAccess": propagate}
 	}
 	return roles
+}
+
+// rolesInEntry returns the roles that one entry grants to a user or token, or nil. Unless the entry is the final one
+// on the path, only roles that propagate count.
+func (a *UserConfig) rolesInEntry(entry *ACLEntry, auth string, final bool) map[string]bool {
+	if entry == nil {
+		return nil
+	}
+	if _, tok := SplitToken(auth); tok != "" {
+		return effective(entry.Tokens[auth], final)
+	}
+	if own := effective(entry.Users[auth], final); own != nil {
+		return own
+	}
+	return a.rolesByGroups(entry.Groups, auth, final)
+}
+
+// rolesByGroups merges the roles that are granted to a user's groups. It returns nil if there are none.
+func (a *UserConfig) rolesByGroups(groups Grants, userid string, final bool) map[string]bool {
+	var merged map[string]bool
+	for group, granted := range groups {
+		if !a.Groups[group][userid] {
+			continue
+		}
+		for role, propagate := range effective(granted, final) {
+			if merged == nil {
+				merged = map[string]bool{}
+			}
+			merged[role] = propagate
+		}
+	}
+	return merged
 }
 
 // walk calls f for "/" and each longer prefix of path.
