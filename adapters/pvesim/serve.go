@@ -49,9 +49,10 @@ func withPage(api, page http.Handler) http.Handler {
 	})
 }
 
-// Types of package server.
 type (
+	// Listen configures where [Sim.Start] serves a cluster.
 	Listen = listenConfig
+	// Server holds the listeners of a cluster that is being served.
 	Server = listeners
 )
 
