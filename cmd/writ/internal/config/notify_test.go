@@ -30,6 +30,7 @@ func TestLoadRejectsInvalidNotify(t *testing.T) {
 		"unsigned webhook":       {func(n *Notify) { n.Type = "webhook" }, "notify[0].secret_file"},
 		"address of mail":        {func(n *Notify) { n.Type = "mail" }, "notify[0].url_file"},
 		"mail without recipient": {func(n *Notify) { n.Type, n.URLFile = "mail", "" }, "notify[0].mail.to"},
+		"user without password":  {func(n *Notify) { n.Type, n.URLFile, n.Mail.User = "mail", "", "writ" }, "notify[0].secret_file"},
 		"greeting of chat":       {func(n *Notify) { n.Mail.Helo = "pve1.example.org" }, "notify[0].mail"},
 		"unknown type":           {func(n *Notify) { n.Type = "snmp" }, "notify[0].type"},
 		"mail by a wrong name":   {func(n *Notify) { n.Type, n.URLFile = "email", "" }, "notify[0].type"},

@@ -3,6 +3,7 @@ package files
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestLineOf(t *testing.T) {
@@ -45,6 +46,38 @@ func TestParseExplainsSyntaxErrors(t *testing.T) {
 		"name: x\nundo:14d\nage: 1\n": "p:3: a key without a value, here or on a line above (write a space after each colon, as in key: value)",
 		"name: x\n  undo: 14d\n":      "p:2: this line doesn't fit the lines above (indent keys of the same level equally",
 		"name: it: is\n":              "p:1: this line doesn't fit the lines above",
+	} {
+		if _, err := ParseYAML("p", []byte(text), &p); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestParseRejectsValuesThatDoNotFitTheirType(t *testing.T) {
+	var p struct {
+		Count *int           `yaml:"count"`
+		Share float64        `yaml:"share"`
+		Open  bool           `yaml:"open"`
+		List  []int          `yaml:"list"`
+		Names map[string]int `yaml:"names"`
+		Since time.Time      `yaml:"since"`
+	}
+	for text, want := range map[string]string{
+		"~":                      "p:1: the file: empty",
+		"[1]":                    "p:1: the file: one value is required",
+		"count: &a 1":            "p:1: count: anchors and aliases are not allowed (write the value out)",
+		"count:":                 "p:1: count: empty (give a value, or remove the key)",
+		"count: [1]":             "p:1: count: one value is required",
+		"count: 010":             "p:1: count: numbers are decimal",
+		"share: half":            "p:1: share: a number such as 0.5 is required",
+		"share: 0x1":             "p:1: share: numbers are decimal",
+		"open: 1":                "p:1: open: true or false is required",
+		"list: 1":                "p:1: list: a list is required (write [1])",
+		"list: [1, x]":           "p:1: list[1]: a whole number is required",
+		"names: x":               "p:1: names: keys are required",
+		"names: {a: x}":          "p:1: names.a: a whole number is required",
+		"names:\n  a: 1\n  ~: 2": "p:3: names: a key must be a plain name",
+		"since: x":               "p:1: since: parsing time",
 	} {
 		if _, err := ParseYAML("p", []byte(text), &p); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -61,6 +62,54 @@ func TestChangesAreListedByOlderService(t *testing.T) {
 		cmd.SetArgs([]string{"--url", service.URL})
 		if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), "1 change until") {
 			t.Errorf("got %q, error %v", &out, err)
+		}
+	})
+}
+
+func TestChangesSendsValidFiltersAndRejectsOthers(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusForbidden)
+			_ = json.NewEncoder(w).Encode(map[string]any{"status": 403, "reason": "forbidden", "detail": r.URL.RawQuery})
+		}))
+
+		for flags, want := range map[string]string{
+			"--cursor abc":           "cursor=abc",
+			"--outcome done":         "outcome=done",
+			"--outcome declined":     "state=declined",
+			"--from 7d":              "from=2026-11-1",
+			"--outcome done,odd":     `--outcome "odd" is not one of`,
+			"--state odd":            `--state "odd" is not one of`,
+			"--until odd":            `--until "odd": `,
+			"--node=":                "--node",
+			"--guest web --vmid 100": "--guest",
+			"--token-file missing":   "missing",
+		} {
+			var out strings.Builder
+			cmd := newChangesLsCmd(&app{&console.Console{Out: &out, Err: &out, Now: time.Now}})
+			cmd.SetOut(&out)
+			cmd.SetErr(&out)
+			cmd.SetArgs(append(strings.Fields(flags), "--url", service.URL))
+			if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", flags, err, want)
+			}
+		}
+	})
+}
+
+func TestChangesWarnsOfRowsThatUntilLeavesOut(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"caught_up":true,"records_changes":true,"items":[{"gap":{"missed":1}}]}`)
+		}))
+
+		var out, warnings strings.Builder
+		cmd := newChangesLsCmd(&app{&console.Console{Out: &out, Err: &warnings, Now: time.Now, JSON: true}})
+		cmd.SetArgs([]string{"--url", service.URL, "--until", "1999-11-23 09:00"})
+		if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(warnings.String(), "use --until") {
+			t.Errorf("got %q, error %v", &warnings, err)
 		}
 	})
 }

@@ -1,6 +1,8 @@
 package setup
 
 import (
+	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
@@ -118,5 +121,64 @@ func TestInitFillsPackagedFiles(t *testing.T) {
 	}
 	if code, out := initialize(); code == 0 {
 		t.Errorf("a second time:\n%s", out)
+	}
+}
+
+func TestInitWritesNothingAfterAFailedCheck(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // ends the wait for the simulated cluster
+	a := &app{Console: &console.Console{Out: io.Discard, Err: io.Discard}}
+	missing := filepath.Join(t.TempDir(), "missing")
+
+	for want, f := range map[string]initFlags{
+		"--agent: ":                 {agent: "no name"},
+		"--key: ":                   {agent: "lab", person: "alice", key: missing},
+		"--person: whose key?":      {agent: "lab", person: "alice"},
+		"--recycle-bin: ":           {agent: "lab", recycleBin: "soon"},
+		"--recycle-bin needs --key": {agent: "lab", recycleBin: "14d"},
+		"interrupted while waiting": {agent: "lab", pvesim: missing},
+	} {
+		dir := filepath.Join(t.TempDir(), "lab")
+		if _, err := a.initialize(ctx, dir, f); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+		if !files.Missing(dir) {
+			t.Errorf("%q: the folder was created", want)
+		}
+	}
+}
+
+func TestInitNamesTheFolderThatItCannotCreate(t *testing.T) {
+	for _, name := range []string{"state", credentialsFolder} {
+		blocker := writtest.File(t, name, "")
+		dir := filepath.Dir(blocker)
+
+		code, out := writtest.Run(t, Commands, "init", dir, "--state", filepath.Join(dir, "state"))
+		if code == 0 || !strings.Contains(out, "make "+blocker) {
+			t.Errorf("a file in place of %s: exit code %d:\n%s", name, code, out)
+		}
+	}
+}
+
+func TestInitReusesALedgerOnlyForSetup(t *testing.T) {
+	a := &app{Console: &console.Console{Out: io.Discard, Err: io.Discard}}
+	f := initFlags{agent: "lab", state: t.TempDir()}
+	first, err := a.initialize(t.Context(), t.TempDir(), f)
+	must(t, err)
+
+	if _, err := a.initialize(t.Context(), t.TempDir(), f); err == nil || !strings.Contains(err.Error(), "exists") {
+		t.Errorf("init with an existing ledger: %v", err)
+	}
+
+	f.keepsLedger = true
+	again, err := a.initialize(t.Context(), t.TempDir(), f)
+	if err != nil || again.Audience != first.Audience || !again.ledgerWasThere {
+		t.Errorf("got %+v, %v, want the audience %s", again, err, first.Audience)
+	}
+
+	f.state = filepath.Dir(writtest.File(t, config.LedgerFolder, "not a ledger"))
+	dir := t.TempDir()
+	if _, err := a.initialize(t.Context(), dir, f); err == nil || !files.Missing(filepath.Join(dir, policyName)) {
+		t.Errorf("with an unreadable ledger: got %v, want an error and no policy", err)
 	}
 }
