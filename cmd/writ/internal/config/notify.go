@@ -4,14 +4,11 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/notify"
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // A Notify is a recipient of notifications.
@@ -49,78 +46,6 @@ type Mail struct {
 	To     []string `yaml:"to"` // each gets its own mail
 	// Helo is the name by which writ greets the server. Default: the machine's full name.
 	Helo string `yaml:"helo"`
-}
-
-var notifyTypes = []string{"webhook", "slack", "ntfy", "mail", "syslog", "http-json", "splunk"}
-
-func (c *Config) checkNotify() *keyError {
-	for i, n := range c.Notify {
-		at := fmt.Sprintf("notify[%d].", i)
-		bad := func(key, hint, format string, args ...any) *keyError {
-			return &keyError{at + key, fmt.Sprintf(format, args...), hint}
-		}
-		if err := signedop.CheckName(n.Name); err != nil {
-			return bad("name", "such as name: team", "%v", err)
-		}
-		if slices.ContainsFunc(c.Notify[:i], func(o Notify) bool { return o.Name == n.Name }) {
-			return bad("name", "give each a name of its own", "%q is used twice", n.Name)
-		}
-		if !slices.Contains(notifyTypes, n.Type) {
-			return bad("type", "one of "+strings.Join(notifyTypes, ", "), "%q is unknown", n.Type)
-		}
-		m := n.Mail
-		hasAccount := m.Server != "" || m.User != "" || m.Helo != ""
-		hasAddresses := m.From != "" || len(m.To) > 0
-		if n.Type != "mail" && (hasAccount || hasAddresses) {
-			return bad("mail", "leave it out, or say type: mail", "type %s sends no mail", n.Type)
-		}
-		if n.Type != "mail" && n.URLFile == "" {
-			return bad("url_file", "name a file that holds the address alone", "missing")
-		}
-		switch n.Type {
-		case "webhook":
-			if n.SecretFile == "" {
-				return bad("secret_file", "make one: (printf whsec_; head -c 32 /dev/urandom | base64) >webhook.secret", "missing")
-			}
-		case "splunk":
-			if n.SecretFile == "" {
-				return bad("secret_file", "name a file that holds the token of the HTTP Event Collector alone", "missing")
-			}
-		case "syslog":
-			if n.SecretFile != "" {
-				return bad("secret_file", "leave it out", "syslog has no secret")
-			}
-		case "mail":
-			if n.URLFile != "" {
-				return bad("url_file", "leave it out, and give mail.server", "mail has no address of this kind")
-			}
-			if (n.Mail.User == "") != (n.SecretFile == "") {
-				return bad("secret_file", "give both, or neither", "mail.user and secret_file go together")
-			}
-			if len(n.Mail.To) == 0 {
-				return bad("mail.to", "such as to: [ops@example.org]", "missing")
-			}
-		}
-		switch {
-		case n.Framing != "" && n.Type != "syslog":
-			return bad("framing", "leave it out", "only syslog has this key")
-		case n.Framing != "" && n.Framing != notify.Octets && n.Framing != notify.Lines:
-			return bad("framing", "octets, or lines for collectors that read line by line", "%q is unknown", n.Framing)
-		case n.CertFile+n.KeyFile != "" && !n.collects():
-			return bad("cert_file", "leave out cert_file and key_file", "only collectors get a client certificate")
-		case (n.CertFile == "") != (n.KeyFile == ""):
-			return bad("cert_file", "give both, or neither", "cert_file and key_file go together")
-		}
-		if n.collects() && (len(n.Of) > 0 || len(n.People) > 0) {
-			return bad("of", "leave out of and people", "type %s gets every event", n.Type)
-		}
-		for _, k := range n.Of {
-			if !slices.Contains(notice.Kinds(), k) {
-				return bad("of", "some of "+console.List(notice.Kinds()), "%q is unknown", k)
-			}
-		}
-	}
-	return nil
 }
 
 // Recipients returns the recipients, with addresses and secrets read from their files.
