@@ -30,13 +30,14 @@ func newChangesCmd(a *app) *cobra.Command {
 	return console.ListByDefault(cmd)
 }
 
+// changeFilters are the flags of changes ls that have the names of the service's query parameters.
+var changeFilters = []string{
+	"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit",
+}
+
 func newChangesLsCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var cursor, guest string
-	// These flags have the names of the service's query parameters.
-	filters := []string{
-		"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit",
-	}
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List operations and other changes",
@@ -55,61 +56,19 @@ Other changes that were made at the host's own address aren't recorded.`,
   writ changes ls --person terraform --json`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.NotEmpty(cmd, filters...); err != nil {
+			query, err := a.changesQuery(cmd, cursor, guest)
+			if err != nil {
 				return err
 			}
-			query := url.Values{}
-			if cursor != "" {
-				query.Set("cursor", cursor)
-			}
-			for _, name := range filters {
-				flag := cmd.Flag(name)
-				if !flag.Changed {
-					continue
-				}
-				value := flag.Value.String()
-				if name == "outcome" && !slices.Contains(outcomes, value) && slices.Contains(ops.StatusWords(), value) {
-					name = "state" // the list shows these words in place of withdrawn
-				}
-				if known := map[string][]string{"state": listStates, "outcome": outcomes}[name]; known != nil {
-					if err := checkWords(name, strings.Split(value, ","), known); err != nil {
-						return err
-					}
-				}
-				if name == "from" || name == "until" {
-					at, err := pointInTime(value, a.Now())
-					if err != nil {
-						return console.Usagef("--%s %q: %w", name, value, err)
-					}
-					value = at
-				}
-				query.Set(name, value)
-			}
-			if err := cmp.Or(console.NotEmpty(cmd, "guest"), console.OneOf(cmd, "guest", "vmid")); err != nil {
-				return err
-			}
-			apiclient.FilterByGuest(query, guest)
+
 			c, err := f.Open()
 			if err != nil {
 				return err
 			}
-			read := activityForPeople
-			if a.JSON {
-				read = activity
-			}
-			list, err := read(cmd.Context(), c, query)
-			if err != nil {
-				return err
-			}
-			apiclient.ExplainEmpty(a.Err, query, len(list.Items))
-			c.NoteSeveralGuests(cmd.Context(), a.Err, query)
-			a.warnOfUntil(cmd.Flag("until").Value.String(), query, func(q url.Values) bool {
-				more, _ := read(cmd.Context(), c, q) // the list itself is right without the warning
-				return len(more.Items) > 0
-			})
-			return a.Show(list, func(w io.Writer) { activityText(console.SafeWriter{W: w}, list) })
+			return a.listChanges(cmd.Context(), c, query, cmd.Flag("until").Value.String())
 		},
 	}
+
 	asof.RegisterWithChanges(a.Console, cmd, &f, asof.Ops, changesOfExport)
 	fl := cmd.Flags()
 	fl.String("state", "", "only operations, in one of these states: "+strings.Join(listStates, ", "))
@@ -127,6 +86,81 @@ Other changes that were made at the host's own address aren't recorded.`,
 	fl.StringVar(&cursor, "cursor", "", "continue after the previous page")
 	console.Complete(cmd, "outcome", outcomes)
 	return cmd
+}
+
+// changesQuery validates the flags, and converts them to the service's query.
+func (a *app) changesQuery(cmd *cobra.Command, cursor, guest string) (url.Values, error) {
+	if err := console.NotEmpty(cmd, changeFilters...); err != nil {
+		return nil, err
+	}
+
+	query := url.Values{}
+	if cursor != "" {
+		query.Set("cursor", cursor)
+	}
+	for _, name := range changeFilters {
+		flag := cmd.Flag(name)
+		if !flag.Changed {
+			continue
+		}
+		if err := a.setChangeFilter(query, name, flag.Value.String()); err != nil {
+			return nil, err
+		}
+	}
+
+	if err := cmp.Or(console.NotEmpty(cmd, "guest"), console.OneOf(cmd, "guest", "vmid")); err != nil {
+		return nil, err
+	}
+	apiclient.FilterByGuest(query, guest)
+	return query, nil
+}
+
+// setChangeFilter validates the value of one flag, and sets it in the query.
+func (a *app) setChangeFilter(query url.Values, name, value string) error {
+	if name == "outcome" && !slices.Contains(outcomes, value) && slices.Contains(ops.StatusWords(), value) {
+		name = "state" // the list shows these words in place of withdrawn
+	}
+
+	switch name {
+	case "state":
+		if err := checkWords(name, strings.Split(value, ","), listStates); err != nil {
+			return err
+		}
+	case "outcome":
+		if err := checkWords(name, strings.Split(value, ","), outcomes); err != nil {
+			return err
+		}
+	case "from", "until":
+		at, err := pointInTime(value, a.Now())
+		if err != nil {
+			return console.Usagef("--%s %q: %w", name, value, err)
+		}
+		value = at
+	}
+
+	query.Set(name, value)
+	return nil
+}
+
+// listChanges prints one page of changes, after any warnings about its filters.
+func (a *app) listChanges(ctx context.Context, c *apiclient.Client, query url.Values, typedUntil string) error {
+	read := activityForPeople
+	if a.JSON {
+		read = activity
+	}
+	list, err := read(ctx, c, query)
+	if err != nil {
+		return err
+	}
+
+	apiclient.ExplainEmpty(a.Err, query, len(list.Items))
+	c.NoteSeveralGuests(ctx, a.Err, query)
+	a.warnOfUntil(typedUntil, query, func(q url.Values) bool {
+		more, _ := read(ctx, c, q) // the list itself is right without the warning
+		return len(more.Items) > 0
+	})
+
+	return a.Show(list, func(w io.Writer) { activityText(console.SafeWriter{W: w}, list) })
 }
 
 var outcomes = []string{"running", "started", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
