@@ -1,27 +1,14 @@
 package setup
 
 import (
-	"cmp"
-	"context"
-	"crypto/rand"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"log/slog"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 const policyName = "policy.yaml"
@@ -115,125 +102,6 @@ services can share it: one leads, the others stand by.`,
 	cmd.Flags().StringVar(&f.pvesim, "pvesim", "",
 		"act on the simulated cluster of this folder, and wait for it if it is just starting")
 	return cmd
-}
-
-// initialize creates the ledger, configuration and policy.
-func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initResult, err error) {
-	if err := signedop.CheckName(f.agent); err != nil {
-		return m, console.Usagef("--agent: %v", err)
-	}
-	var first firstPerson
-	if f.key != "" {
-		if first, err = readFirstPerson(f.person, f.key, allGuests); err != nil {
-			return m, err
-		}
-	} else if f.person != "" {
-		return m, console.Usagef("--person: whose key? Add --key FILE.pub; writ keygen makes one")
-	}
-	switch first.stay, err = parseStay(cmp.Or(f.recycleBin, none)); {
-	case err != nil:
-		return m, console.Usagef("--recycle-bin: %v", err)
-	case first.stay > 0 && (f.key == "" || f.sharedToken):
-		return m, console.Usagef("--recycle-bin needs --key, and can't be combined with --shared-token")
-	}
-	m = initResult{Config: filepath.Join(dir, config.FileName), Policy: filepath.Join(dir, policyName)}
-	write := files.WriteNew
-	if f.state == "" && isShipped(m) {
-		f.state = config.PackagedState
-	}
-	state := dir
-	if f.state != "" {
-		if f.state, err = filepath.Abs(f.state); err != nil {
-			return m, err
-		}
-		state = f.state
-	}
-	m.Store = filepath.Join(state, config.LedgerFolder)
-	// Check all first, so that a folder in use stays unchanged.
-	taken := []string{m.Store, config.DefaultHighWater(m.Store)}
-	m.ledgerWasThere = f.keepsLedger && files.Stat(m.Store) != nil
-	if m.ledgerWasThere {
-		taken = nil
-	}
-	if isShipped(m) {
-		write = func(path string, data []byte, _ fs.FileMode) error { return files.Replace(path, data) }
-	} else {
-		taken = append([]string{m.Config, m.Policy}, taken...)
-	}
-	if err := files.CheckNew(taken...); err != nil {
-		return m, err
-	}
-	if f.pvesim != "" {
-		if f.host, err = simcluster.Await(ctx, f.pvesim, a.Say); err != nil {
-			return m, err
-		}
-		f.url, m.simulated = f.host.URL, true
-	}
-	m.Host = f.url
-	for _, d := range []string{dir, state} {
-		if err := os.MkdirAll(d, 0o700); err != nil {
-			return m, files.Error("make", d, err)
-		}
-	}
-	if f.state != "" {
-		if err := files.MakeFolder(filepath.Join(dir, credentialsFolder)); err != nil {
-			return m, err
-		}
-	}
-	if m.ledgerWasThere {
-		m.Ledger, err = readLedgerID(state)
-	} else {
-		m.Ledger, err = createLedger(ctx, state, f.db)
-	}
-	if err != nil {
-		return m, err
-	}
-	m.Audience = f.agent + "/" + m.Ledger
-	if f.db.Connection != "" {
-		m.Store = "EventStoreDB"
-	}
-	fill := f.fill(m.Ledger)
-	if err := write(m.Policy, []byte(fill.Replace(initPolicy)), 0o600); err != nil {
-		return m, err
-	}
-	if f.key != "" {
-		if err := first.enrol(m.Policy); err != nil {
-			return m, err
-		}
-		m.Person, m.ordersAlone = first.name, first.ordersAlone()
-	}
-	return m, write(m.Config, []byte(fill.Replace(initConfig)), 0o600)
-}
-
-// createLedger creates a ledger with its high-water mark in the folder state, and returns its id.
-func createLedger(ctx context.Context, state string, db config.EventStoreDB) (string, error) {
-	var random [8]byte
-	_, _ = rand.Read(random[:])
-	id := hex.EncodeToString(random[:])
-	if err := ledger.Create(ctx, filepath.Join(state, config.LedgerFolder), eventstore.LedgerID(id), db); err != nil {
-		return "", err
-	}
-	made := []string{config.DefaultHighWater(config.LedgerFolder)}
-	if db.Connection == "" {
-		made = append(made, config.LedgerFolder)
-	}
-	return id, files.GiveToOwnerOf(state, made...)
-}
-
-// readLedgerID returns the id of the ledger in the folder state.
-func readLedgerID(state string) (string, error) {
-	store, err := ledger.OpenEmbedded(filepath.Join(state, config.LedgerFolder), 0, slog.New(slog.DiscardHandler))
-	if err != nil {
-		return "", fmt.Errorf("%w\nIf a service is running, stop it. "+
-			"To begin with a new ledger, move what is in %s elsewhere", err, state)
-	}
-	id := string(store.LedgerID())
-	return id, errors.Join(store.Close(), files.GiveToOwnerOf(state, config.LedgerFolder))
-}
-
-// isShipped reports whether both files are as the package shipped them.
-func isShipped(m initResult) bool {
-	return files.Holds(m.Config, config.Shipped) && files.Holds(m.Policy, config.ShippedPolicy)
 }
 
 func (m initResult) text(w io.Writer) {
