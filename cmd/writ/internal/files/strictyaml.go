@@ -190,56 +190,72 @@ func indentOf(line string) string {
 // check compares the document with the type. Unknown keys and empty values are errors, because the
 // default that would apply may be dangerous.
 func (y *YAMLFile) check(n *yaml.Node, t reflect.Type, path string) error {
-	wrong := func(hint, format string, args ...any) error {
-		return &YAMLError{Path: y.Path, Line: n.Line, Why: fmt.Sprintf(format, args...), Hint: hint}
-	}
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	named := cmp.Or(path, "the file")
+
+	named := nameOfPath(path)
 	switch {
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
-		return wrong("write the value out", "%s: anchors and aliases are not allowed", named)
-	case n.Kind == yaml.ScalarNode && n.Tag == "!!null":
-		return wrong("give a value, or remove the key", "%s: empty", named)
+		return y.errorAt(n, "write the value out", "%s: anchors and aliases are not allowed", named)
+	case n.Kind == yaml.ScalarNode:
+		return y.checkScalar(n, t, path)
 	case n.Kind == yaml.MappingNode && t.Kind() == reflect.Struct:
 		return y.checkFields(n, t, path)
 	case n.Kind == yaml.MappingNode && t.Kind() == reflect.Map:
-		for key, value := range pairs(n) {
-			if key.Kind != yaml.ScalarNode || key.Tag == "!!merge" || key.Tag == "!!null" {
-				return &YAMLError{Path: y.Path, Line: key.Line, Why: named + ": a key must be a plain name"}
-			}
-			if err := y.check(value, t.Elem(), JoinKey(path, key.Value)); err != nil {
-				return err
-			}
-		}
+		return y.checkMap(n, t, path)
 	case n.Kind == yaml.SequenceNode && t.Kind() == reflect.Slice:
-		for i, item := range n.Content {
-			if err := y.check(item, t.Elem(), fmt.Sprintf("%s[%d]", path, i)); err != nil {
-				return err
-			}
-		}
-	case n.Kind == yaml.ScalarNode && path == "": // the text may be a secret
-		return wrong("is this the right file?", "the file holds plain text instead of keys and values")
-	case n.Kind == yaml.ScalarNode && t.Kind() == reflect.Slice:
-		return wrong("write ["+n.Value+"]", "%s: a list is required", named)
-	case n.Kind == yaml.ScalarNode && !ReadsText(t) && hasKeys(t):
-		return wrong("put its keys on lines of their own, indented", "%s: keys are required, not the one value %q", named, n.Value)
-	case n.Kind != yaml.ScalarNode:
-		return wrong("", "%s: one value is required, not a list or keys", named)
+		return y.checkList(n, t, path)
+	}
+	return y.errorAt(n, "", "%s: one value is required, not a list or keys", named)
+}
+
+func (y *YAMLFile) checkScalar(n *yaml.Node, t reflect.Type, path string) error {
+	switch {
+	case n.Tag == "!!null":
+		return y.errorAt(n, "give a value, or remove the key", "%s: empty", nameOfPath(path))
+	case path == "": // don't quote the text, which may be a secret
+		return y.errorAt(n, "is this the right file?", "the file holds plain text instead of keys and values")
+	case t.Kind() == reflect.Slice:
+		return y.errorAt(n, "write ["+n.Value+"]", "%s: a list is required", path)
 	case ReadsText(t):
 		if err := checkText(t, n.Value); err != nil {
-			return wrong("", "%s: %v", named, err)
+			return y.errorAt(n, "", "%s: %v", path, err)
 		}
+	case hasKeys(t):
+		return y.errorAt(n, "put its keys on lines of their own, indented",
+			"%s: keys are required, not the one value %q", path, n.Value)
 	case t.Kind() == reflect.Int && n.Tag != "!!int":
-		return wrong("", "%s: a whole number is required, not %q", named, n.Value)
+		return y.errorAt(n, "", "%s: a whole number is required, not %q", path, n.Value)
 	case t.Kind() == reflect.Float64 && n.Tag != "!!int" && n.Tag != "!!float":
-		return wrong("", "%s: a number such as 0.5 is required, not %q", named, n.Value)
+		return y.errorAt(n, "", "%s: a number such as 0.5 is required, not %q", path, n.Value)
 	case t.Kind() == reflect.Int && !decimalNumber.MatchString(n.Value), // 010 would be read as 8
 		t.Kind() == reflect.Float64 && !decimalFraction.MatchString(n.Value):
-		return wrong("write digits alone, none of them a leading 0", "%s: numbers are decimal, %q is not", named, n.Value)
+		return y.errorAt(n, "write digits alone, none of them a leading 0",
+			"%s: numbers are decimal, %q is not", path, n.Value)
 	case t.Kind() == reflect.Bool && n.Tag != "!!bool":
-		return wrong("", "%s: true or false is required, not %q", named, n.Value)
+		return y.errorAt(n, "", "%s: true or false is required, not %q", path, n.Value)
+	}
+	return nil
+}
+
+func (y *YAMLFile) checkMap(n *yaml.Node, t reflect.Type, path string) error {
+	for key, value := range pairs(n) {
+		if key.Kind != yaml.ScalarNode || key.Tag == "!!merge" || key.Tag == "!!null" {
+			return y.errorAt(key, "", "%s: a key must be a plain name", nameOfPath(path))
+		}
+		if err := y.check(value, t.Elem(), JoinKey(path, key.Value)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (y *YAMLFile) checkList(n *yaml.Node, t reflect.Type, path string) error {
+	for i, item := range n.Content {
+		if err := y.check(item, t.Elem(), fmt.Sprintf("%s[%d]", path, i)); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -262,6 +278,14 @@ func (y *YAMLFile) checkFields(n *yaml.Node, t reflect.Type, path string) error 
 	}
 	return nil
 }
+
+// errorAt returns an error with the line of a node.
+func (y *YAMLFile) errorAt(n *yaml.Node, hint, format string, args ...any) error {
+	return &YAMLError{Path: y.Path, Line: n.Line, Why: fmt.Sprintf(format, args...), Hint: hint}
+}
+
+// nameOfPath returns what errors call the value at a path.
+func nameOfPath(path string) string { return cmp.Or(path, "the file") }
 
 // hintForKey suggests the closest known key, or lists them. If no key is known, it is probably the
 // wrong file.
