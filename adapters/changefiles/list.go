@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/writ-pve/writ/domain/change"
 )
@@ -30,26 +27,18 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 	if q.Limit < 1 {
 		return page, fmt.Errorf("list changes: limit %d", q.Limit)
 	}
-	first, before := change.Position(0), cmp.Or(q.After, math.MaxInt64)
-	if !q.From.IsZero() || !q.Until.IsZero() {
-		var end change.Position
-		if first, end, err = f.between(q.From, q.Until); err != nil {
-			return page, fmt.Errorf("list changes: %w", err)
-		}
-		before = min(before, end)
+	first, before, err := f.boundsOf(q)
+	if err != nil {
+		return page, fmt.Errorf("list changes: %w", err)
 	}
-	// Results of the first calls can come after the page.
+
+	// The results of the page's newest calls can come after the page.
 	next, stop := iter.Pull2(f.forwards(ctx, before))
 	defer stop()
-	results := results{found: make(map[string]rawLine), next: next}
-	work, part := 0, partOf(q)
-	onlyRefused := slices.Equal(q.Outcomes, []change.Outcome{change.Refused})
-	has := func(line []byte) bool {
-		if q.Search != "" {
-			line = bytes.ToLower(line)
-		}
-		return bytes.Contains(line, part)
-	}
+	results := &results{found: make(map[string]rawLine), next: next}
+
+	filter := prefilterOf(q)
+	work := 0
 	for raw, err := range f.backwards(ctx, before) {
 		switch {
 		case err != nil:
@@ -57,63 +46,80 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 		case raw.at < first:
 			return page, nil
 		case work >= maxWork || len(page.Changes) == q.Limit:
-			l := raw.parse()
-			page.Next, page.Newest = l.Next, l.At
+			line := raw.parse()
+			page.Next = line.Next
+			page.Newest = line.At
 			return page, nil
 		}
+
 		cost := 1 + len(raw.text)/usual
 		work += cost
 		if results.add(raw) {
 			continue
 		}
-		if onlyRefused && bytes.HasPrefix(raw.text, callPrefix) {
+		if filter.excludes(raw, results) {
 			delete(results.found, idIn(raw.text))
 			continue
 		}
-		if part != nil && bytes.HasPrefix(raw.text, callPrefix) && !has(raw.text) {
-			// A search also looks at the task in the result.
-			id := idIn(raw.text)
-			end, ended := results.found[id]
-			resultMisses := ended && !has(end.text)
-			if q.Search == "" || resultMisses {
-				delete(results.found, id)
-				continue
-			}
-		}
+
 		work += parseWork * cost
-		l := raw.parse()
-		c := change.Change{ID: l.ID, At: l.At, Cursor: l.Next}
-		switch {
-		case l.Gap != nil:
-			c.Gap = l.Gap
-		case l.Kind == change.MoreDenied:
-			c.Outcome = change.Refused
-			c.Count = l.Counted()
-			c.Reason = change.MoreText(l.Counted())
-		case l.Kind == change.Denied && l.Call != nil && l.Result != nil:
-			c.Call = *l.Call
-			c.Result = *l.Result
-			c.Outcome = change.Refused
-			c.Reason = l.Text
-		case l.Call != nil:
-			c.Call, c.Outcome = *l.Call, change.Unknown
-			if running(l.ID) {
-				c.Outcome = change.Running
-			} else if end, err := results.of(l.ID); err != nil {
-				return change.Page{}, fmt.Errorf("list changes: %w", err)
-			} else if end.Result != nil {
-				c.Result = *end.Result
-				c.Ended = end.At
-				c.Outcome = end.Result.Outcome()
-			}
-		default:
-			continue // its call wasn't passed, or can't be read
+		c, isChange, err := changeOf(raw.parse(), results, running)
+		if err != nil {
+			return change.Page{}, fmt.Errorf("list changes: %w", err)
 		}
-		if q.Matches(&c) {
+		if isChange && q.Matches(&c) {
 			page.Changes = append(page.Changes, c)
 		}
 	}
 	return page, nil
+}
+
+// boundsOf returns the part of the record that a query's times and cursor select.
+func (f Folder) boundsOf(q change.Query) (first, before change.Position, err error) {
+	before = cmp.Or(q.After, math.MaxInt64)
+	if q.From.IsZero() && q.Until.IsZero() {
+		return 0, before, nil
+	}
+
+	first, end, err := f.between(q.From, q.Until)
+	return first, min(before, end), err
+}
+
+// changeOf returns the change that a line records, with the result of its call.
+func changeOf(l Line, results *results, running func(id string) bool) (c change.Change, isChange bool, err error) {
+	c = change.Change{ID: l.ID, At: l.At, Cursor: l.Next}
+	switch {
+	case l.Gap != nil:
+		c.Gap = l.Gap
+	case l.Kind == change.MoreDenied:
+		c.Outcome = change.Refused
+		c.Count = l.Counted()
+		c.Reason = change.MoreText(l.Counted())
+	case l.Call == nil: // the call wasn't passed to the host, or the line can't be read
+		return change.Change{}, false, nil
+	case l.Kind == change.Denied && l.Result != nil:
+		c.Call = *l.Call
+		c.Result = *l.Result
+		c.Outcome = change.Refused
+		c.Reason = l.Text
+	case running(l.ID):
+		c.Call = *l.Call
+		c.Outcome = change.Running
+	default:
+		end, err := results.of(l.ID)
+		if err != nil {
+			return change.Change{}, false, err
+		}
+
+		c.Call = *l.Call
+		c.Outcome = change.Unknown
+		if end.Result != nil {
+			c.Result = *end.Result
+			c.Ended = end.At
+			c.Outcome = end.Result.Outcome()
+		}
+	}
+	return c, true, nil
 }
 
 // How lines begin.
@@ -129,25 +135,6 @@ func idIn(line []byte) string {
 	_, rest, _ := bytes.Cut(line, idPrefix)
 	id, _, _ := bytes.Cut(rest, []byte(`"`))
 	return string(id)
-}
-
-// partOf returns a text that is part of every matching call or its result. It is nil if there is none, or if JSON could
-// write it in another way. That of a search is in lower case.
-func partOf(q change.Query) []byte {
-	user, _, _ := strings.Cut(q.Person, "!") // the token is in another member
-	for _, text := range []string{strings.ToLower(q.Search), user, q.Node} {
-		plain := strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.@/:=") == ""
-		switch {
-		case text != "" && plain:
-			return []byte(text)
-		case q.Search != "":
-			return nil
-		}
-	}
-	if q.VMID != 0 {
-		return strconv.AppendInt(nil, int64(q.VMID), 10)
-	}
-	return nil
 }
 
 // results finds the results of calls.
