@@ -176,33 +176,57 @@ func (f Folder) backwards(ctx context.Context, before change.Position) iter.Seq2
 			yield(rawLine{}, err)
 			return
 		}
+
 		for _, file := range slices.Backward(files) {
-			size, err := file.size()
-			for end := min(before, file.first+size); err == nil && end > file.first; {
-				begin := max(file.first, end-blockSize)
-				var lines []rawLine
-				if lines, err = file.block(ctx, begin, end); errors.Is(err, errLong) {
-					err = nil // a crash can leave a long end without a newline
-				}
-				if begin > file.first && len(lines) > 0 { // inside of the first line
-					if rest := lines[0].next(); rest < end {
-						begin = rest
-					}
-					lines = lines[1:]
-				}
-				for _, l := range slices.Backward(lines) {
-					if !yield(l, nil) {
-						return
-					}
-				}
-				end = begin
-			}
-			if err != nil {
-				yield(rawLine{}, err)
+			if !file.readBackwards(ctx, before, yield) {
 				return
 			}
 		}
 	}
+}
+
+// readBackwards yields the file's lines before a position, newest first. It returns false after an error, or if yield
+// returns false.
+func (d dayFile) readBackwards(ctx context.Context, before change.Position, yield func(rawLine, error) bool) bool {
+	size, err := d.size()
+	if err != nil {
+		yield(rawLine{}, err)
+		return false
+	}
+
+	for end := min(before, d.first+size); end > d.first; {
+		lines, begin, err := d.blockBefore(ctx, end)
+		for _, l := range slices.Backward(lines) {
+			if !yield(l, nil) {
+				return false
+			}
+		}
+		if err != nil {
+			yield(rawLine{}, err)
+			return false
+		}
+		end = begin
+	}
+	return true
+}
+
+// blockBefore returns the complete lines of the block that ends at a position, and where the block before it must end.
+// If ctx has ended, it returns the lines together with the error.
+func (d dayFile) blockBefore(ctx context.Context, end change.Position) ([]rawLine, change.Position, error) {
+	begin := max(d.first, end-blockSize)
+	lines, err := d.block(ctx, begin, end)
+	if errors.Is(err, errLong) {
+		err = nil // a crash can leave a long end without a newline
+	}
+
+	// The block may begin inside its first line, so leave that line to the block before it.
+	if begin > d.first && len(lines) > 0 {
+		if rest := lines[0].next(); rest < end {
+			begin = rest
+		}
+		lines = lines[1:]
+	}
+	return lines, begin, err
 }
 
 // size returns 0 if the file is missing.
