@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/backup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/mcpserver"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/rehearse"
@@ -66,9 +67,9 @@ a package, in /usr/share/doc/writ/docs.`
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
 	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(),
 		doctor.NewCommand(c), simcluster.NewCommand(c))
-	root.AddCommand(rehearse.NewCommand(c, root.Version))
+	root.AddCommand(rehearse.NewCommand(c, root.Version), mcpserver.NewCommand(c, readVersion().Version))
 	root.AddCommand(slices.Concat(
-		apiclient.Commands(c), approvals.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c),
+		apiclient.Commands(c), approvals.Commands(c), signing.Commands(c), ops.Commands(c),
 		setup.Commands(c), people.Commands(c), backup.Commands(c), admin.Commands(c),
 	)...)
 	if runtime.GOOS == "windows" {

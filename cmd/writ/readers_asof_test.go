@@ -29,7 +29,7 @@ import (
 )
 
 func commands(c *console.Console) []*cobra.Command {
-	return slices.Concat(ops.Commands(c), approvals.Commands(c, "test"), people.Commands(c), admin.Commands(c))
+	return slices.Concat(ops.Commands(c), approvals.Commands(c), people.Commands(c), admin.Commands(c))
 }
 
 func want(t *testing.T, code int, text string, args ...string) string {

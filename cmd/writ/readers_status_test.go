@@ -34,7 +34,7 @@ import (
 func run(w *servicetest.World, line string, code int, want string) {
 	w.T.Helper()
 	commands := func(c *console.Console) []*cobra.Command {
-		return append(opscli.Commands(c), approvals.Commands(c, "test")...)
+		return append(opscli.Commands(c), approvals.Commands(c)...)
 	}
 	got, said := writtest.Run(w.T, commands, append(strings.Fields(line), "--url", w.Service.URL)...)
 	if got != code || !strings.Contains(said, want) {

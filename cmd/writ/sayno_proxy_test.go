@@ -20,7 +20,7 @@ func TestSayingNoWarnsIfAProxyAnswers(t *testing.T) {
 	}))
 	defer proxy.Close()
 	commands := func(c *console.Console) []*cobra.Command {
-		return append(opscli.Commands(c), approvals.Commands(c, "test")...)
+		return append(opscli.Commands(c), approvals.Commands(c)...)
 	}
 	for line, want := range map[string]string{
 		"keep 105":                              "NOT SAFE",

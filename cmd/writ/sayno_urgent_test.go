@@ -31,7 +31,7 @@ func TestEveryCallOfANoIsUrgent(t *testing.T) {
 	}))
 	defer service.Close()
 	commands := func(c *console.Console) []*cobra.Command {
-		return slices.Concat(opscli.Commands(c), approvals.Commands(c, "test"), admin.Commands(c))
+		return slices.Concat(opscli.Commands(c), approvals.Commands(c), admin.Commands(c))
 	}
 
 	const nonce = "6f1c9a0e6f1c9a0e6f1c9a0e6f1c9a0e"

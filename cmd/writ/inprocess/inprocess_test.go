@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
@@ -40,8 +38,7 @@ func TestKeepWorksWithoutPorts(t *testing.T) {
 		made := must(c.Request(t.Context(), removal))
 		must(c.Sign(t.Context(), made, removal, must(client.ReadKey(filepath.Join(s.dir, "robot.pem")))))
 
-		commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
-		if code, said := writtest.Run(t, commands, "keep", "101"); code != console.ExitOK {
+		if code, said := writtest.Run(t, approvals.Commands, "keep", "101"); code != console.ExitOK {
 			t.Fatalf("writ keep: got exit code %d: %s", code, said)
 		}
 		if got, err := c.Wait(t.Context(), made.Nonce, nil); got.Outcome != request.OutcomeKept || err == nil {

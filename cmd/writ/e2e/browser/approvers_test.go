@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
-	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -266,8 +265,7 @@ func (s *site) requestBy(c hostClick) requests.OpRequest {
 // run runs a command of the terminal against the site, and returns its output.
 func (s *site) run(args ...string) string {
 	s.T.Helper()
-	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
-	code, said := writtest.Run(s.T, commands, append(args, "--url", s.url)...)
+	code, said := writtest.Run(s.T, approvals.Commands, append(args, "--url", s.url)...)
 	if code != console.ExitOK {
 		s.T.Fatalf("writ %s: exit code %d: %s", args, code, said)
 	}

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
@@ -82,8 +80,7 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	alice.until("the keep is answered", `() => performance.getEntriesByType('resource').some(call => call.name.endsWith('protection=0'))`)
 	click("Remove wiki")
 	alice.until("wiki is in the recycle bin again", `() => `+inBin)
-	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
-	if code, said := writtest.Run(t, commands, "keep", "wiki", "--url", kept.URL, "--token-file", kept.TokenFile); code != console.ExitOK {
+	if code, said := writtest.Run(t, approvals.Commands, "keep", "wiki", "--url", kept.URL, "--token-file", kept.TokenFile); code != console.ExitOK {
 		t.Fatal(said)
 	}
 	alice.until("wiki has left the recycle bin", `() => !`+inBin)

@@ -152,7 +152,7 @@ func (w *world) execute(person, command string, args ...string) answer {
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "")
 	root.AddCommand(slices.Concat(
-		approvals.Commands(c, "test"), signing.Commands(c), ops.Commands(c), setup.Commands(c), people.Commands(c),
+		approvals.Commands(c), signing.Commands(c), ops.Commands(c), setup.Commands(c), people.Commands(c),
 		backup.Commands(c), admin.Commands(c),
 	)...)
 	root.AddCommand(doctor.NewCommand(c))

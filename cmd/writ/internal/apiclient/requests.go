@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -204,4 +205,28 @@ func StatusText(s *request.Status) string {
 		line += ": " + console.Reason(s.Why, s.EndedBy != "")
 	}
 	return console.OneLine(line)
+}
+
+// ApprovalsText counts a request's approvals.
+func ApprovalsText(r *requests.OpRequest) string {
+	if r.Standing != nil {
+		return "standing order"
+	}
+	return fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed)
+}
+
+// WaitState returns the state of the guest that waits under a request, or bin.StateNone.
+func WaitState(r requests.OpRequest) bin.State {
+	if r.Wait == nil {
+		return bin.StateNone
+	}
+	return r.OrderStatus().Guest
+}
+
+// PruneWarnings says which backup jobs prune the guest's backups while it waits, and how to stop that.
+func PruneWarnings(r *requests.OpRequest) []string {
+	if r.Plan == nil {
+		return nil
+	}
+	return r.Plan.Op().PruneWarnings()
 }

@@ -248,7 +248,7 @@ func (s *binSite) listBin(name string) {
 	s.tb.Helper()
 	var out bytes.Buffer
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(approvals.Commands(&console.Console{Out: &out, Err: &out, Now: time.Now}, "bench")...)
+	root.AddCommand(approvals.Commands(&console.Console{Out: &out, Err: &out, Now: time.Now})...)
 	root.SetArgs([]string{name, "--url", s.service.URL})
 	// writ status exits with 1 if anything needs attention.
 	if err := root.ExecuteContext(s.tb.Context()); !strings.Contains(out.String(), "web") {

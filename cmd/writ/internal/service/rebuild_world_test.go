@@ -18,15 +18,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
-	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -327,7 +324,7 @@ func TestKeepDuringBuildWorksOrNamesTheView(t *testing.T) {
 				w.Remove(105)
 				w.Remove(911)
 				restartWithout(w, c.view, nil)
-				code, out := writtest.Run(t, func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") },
+				code, out := writtest.Run(t, approvals.Commands,
 					append([]string{"keep", "--url", w.Service.URL}, strings.Fields(c.guests)...)...)
 				isKept := len(sitetest.LoadWait(t, w.Service.Store, 105).Keeps) > 0
 				warning, end, _ := strings.Cut(out, "Trying again")
@@ -346,7 +343,7 @@ func TestSlowViewOfLongLedgerDelaysNoKeep(t *testing.T) {
 		w.Remove(105)
 		lengthenLedger(w)
 		restartWithout(w, "seal", nil)
-		code, out := writtest.Run(t, func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") },
+		code, out := writtest.Run(t, approvals.Commands,
 			"keep", "--url", w.Service.URL, "105")
 		if len(sitetest.LoadWait(t, w.Service.Store, 105).Keeps) == 0 || strings.Contains(out, request.NotSafe) {
 			t.Errorf("the guest isn't kept: got %d and\n%s", code, out)

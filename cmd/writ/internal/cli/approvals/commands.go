@@ -1,4 +1,4 @@
-// Package approvals has the commands with which people and AI agents request operations, and people approve them.
+// Package approvals has the commands with which people request operations and approve them.
 package approvals
 
 import (
@@ -10,10 +10,10 @@ import (
 type app struct{ *console.Console }
 
 // Commands returns the commands.
-func Commands(c *console.Console, version string) []*cobra.Command {
+func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
 	return []*cobra.Command{
 		newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a),
-		newBinCmd(a), newKeepCmd(a), newStatusCmd(a), newMCPCmd(c, version),
+		newBinCmd(a), newKeepCmd(a), newStatusCmd(a),
 	}
 }

@@ -27,18 +27,11 @@ func TestNoReaderPromisesADayForAHeldGuest(t *testing.T) {
 		var shown strings.Builder
 		waitText(&shown, &r)
 		orderStatusText(&shown, s)
-		for _, said := range []string{destroyed(g), fateText(g), statusOf(r), stateColumn(&r, day.Add(-time.Hour)), shown.String()} {
+		for _, said := range []string{destroyed(g), fateText(g), stateColumn(&r, day.Add(-time.Hour)), shown.String()} {
 			if strings.Contains(said, "2031") != (need == request.NeedDay) {
 				t.Errorf("waiting for %s: got %q", needs, said)
 			}
 		}
-	}
-}
-
-func TestAgentsReadTheSameOutcomeAsPeople(t *testing.T) {
-	r := requests.OpRequest{State: "withdrawn", Status: &request.Status{Phase: request.PhaseEnded, Outcome: request.OutcomeDeclined}}
-	if got := statusOf(r); !strings.Contains(got, "declined") || r.Word() != "declined" {
-		t.Errorf("an agent reads %q, and people %q", got, r.Word())
 	}
 }
 

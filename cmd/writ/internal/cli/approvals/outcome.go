@@ -87,14 +87,6 @@ func (a *app) showOutcomes(all outcomes) error {
 	return nil
 }
 
-// approvalsText counts a request's approvals.
-func approvalsText(r *requests.OpRequest) string {
-	if r.Standing != nil {
-		return "standing order"
-	}
-	return fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed)
-}
-
 // signersText lists who has approved a request, and who still can.
 func signersText(w io.Writer, r *requests.OpRequest) {
 	if s := r.Standing; s != nil {

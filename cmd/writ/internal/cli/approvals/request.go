@@ -239,7 +239,7 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) {
 		fmt.Fprintln(w, "Nothing was done, and this request has ended. If the operation is still wanted, request it again.")
 	}
-	if guest := stateOf(*r); guest.Active() && guest != bin.StateDestroying {
+	if guest := apiclient.WaitState(*r); guest.Active() && guest != bin.StateDestroying {
 		guestText(w, r)
 	}
 }

@@ -81,7 +81,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
 		for _, r := range list.Requests {
 			state := stateColumn(&r, now)
-			if stateOf(r).Active() {
+			if apiclient.WaitState(r).Active() {
 				r.Target.Node = cmp.Or(r.Wait.Node, r.Target.Node) // the document names the node of that time
 			}
 			if r.NoUndo && r.IsWaiting() {
@@ -94,7 +94,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class,
 				cmp.Or(console.OneLine(r.Title), apiclient.TargetText(r.Target, r.Name)), state,
-				approvalsText(&r), asker, console.OneLine(r.Reason))
+				apiclient.ApprovalsText(&r), asker, console.OneLine(r.Reason))
 		}
 		_ = t.Flush()
 	}

@@ -24,7 +24,7 @@ func (v *review) refreshBackups(ctx context.Context, c *apiclient.Client) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, backupsTimeout)
 	defer cancel()
-	query := operation{Class: string(v.order.Class), Type: guest.Type, VMID: guest.VMID, Params: v.order.Params}.query()
+	query := apiclient.PlanQuery(op.Intent{Class: v.order.Class, Target: op.Target{Guest: guest}, Params: v.order.Params})
 	var answer ops.Plan
 	if err := c.Get(ctx, "/v1/plan?"+query.Encode(), &answer); err != nil || len(answer.TakesAway)+len(answer.Stops) == 0 {
 		return // the plan of a missing guest lists no backups

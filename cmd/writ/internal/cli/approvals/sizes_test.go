@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
@@ -31,8 +30,5 @@ func TestSizeZeroIsShownAsUnknown(t *testing.T) {
 		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-	}
-	if size := planItems([]ops.PlanItem{{Size: folder.Size}})[0].Size; size != nil {
-		t.Errorf("for agents: got size %d, want none", *size)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/bin"
@@ -149,17 +150,9 @@ func planWarnings(r *requests.OpRequest) []string {
 	if r.Plan == nil {
 		return nil
 	}
-	warnings := append(r.Plan.Op().AddressWarnings(), pruneWarnings(r)...)
+	warnings := append(r.Plan.Op().AddressWarnings(), apiclient.PruneWarnings(r)...)
 	for _, guests := range host.ShortenUnread(host.UnreadIn(r.Plan.Op())) {
 		warnings = append(warnings, guests+" couldn't be read, and may use its disks. An approval accepts that")
 	}
 	return warnings
-}
-
-// pruneWarnings says which backup jobs prune the guest's backups while it waits, and how to stop that.
-func pruneWarnings(r *requests.OpRequest) []string {
-	if r.Plan == nil {
-		return nil
-	}
-	return r.Plan.Op().PruneWarnings()
 }

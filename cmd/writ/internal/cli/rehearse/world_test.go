@@ -78,7 +78,7 @@ func tryWrit(w *servicetest.World, args ...string) (code int, said string) {
 	w.T.Helper()
 	defer bubbletest.Tick()
 	return writtest.Run(w.T, func(c *console.Console) []*cobra.Command {
-		return slices.Concat(setup.Commands(c), signing.Commands(c), approvals.Commands(c, "test"))
+		return slices.Concat(setup.Commands(c), signing.Commands(c), approvals.Commands(c))
 	}, args...)
 }
 

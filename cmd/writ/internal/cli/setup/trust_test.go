@@ -73,8 +73,7 @@ func callService(s *servicetest.World, method, path, accept string) (status, bod
 
 func statusText(s *servicetest.World) string {
 	s.T.Helper()
-	commands := func(c *console.Console) []*cobra.Command { return approvals.Commands(c, "test") }
-	_, said := writtest.Run(s.T, commands, "status", "--url", s.Service.URL)
+	_, said := writtest.Run(s.T, approvals.Commands, "status", "--url", s.Service.URL)
 	return said
 }
 

@@ -1,9 +1,7 @@
-package approvals
+package mcpserver
 
 import (
 	"fmt"
-	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -32,46 +30,6 @@ func (o operation) intent() op.Intent {
 		in.Target.Guest = &op.Guest{Type: o.Type, VMID: o.VMID}
 	}
 	return in
-}
-
-// query returns the operation as GET /v1/plan takes it.
-func (o operation) query() url.Values {
-	q := url.Values{}
-	set := func(name, value string) {
-		if value != "" {
-			q.Set(name, value)
-		}
-	}
-
-	set("class", o.Class)
-	set("type", string(o.Type))
-	if o.VMID != 0 {
-		set("vmid", strconv.Itoa(o.VMID))
-	}
-	set("node", o.Node)
-	set("volume", o.Volume)
-	set("disk", o.Disk)
-	if o.Pool != nil {
-		set("pool_kind", string(o.Pool.Kind))
-		set("pool_name", o.Pool.Name)
-		set("pool_volume_group", o.Pool.VolumeGroup)
-	}
-
-	for _, p := range o.Params.Fields() {
-		switch at := p.At.(type) {
-		case *string:
-			set(p.Name, *at)
-		case **bool:
-			if *at != nil {
-				set(p.Name, strconv.FormatBool(**at))
-			}
-		case **int:
-			if *at != nil {
-				set(p.Name, strconv.Itoa(**at))
-			}
-		}
-	}
-	return q
 }
 
 // An untrusted has text that others wrote on the cluster.

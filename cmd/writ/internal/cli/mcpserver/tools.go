@@ -1,4 +1,4 @@
-package approvals
+package mcpserver
 
 import (
 	"context"
@@ -52,8 +52,9 @@ type planOutput struct {
 }
 
 func (s *server) showPlan(ctx context.Context, _ *mcp.CallToolRequest, in planInput) (*mcp.CallToolResult, planOutput, error) {
+	query := apiclient.PlanQuery(in.Operation.intent())
 	var p ops.Plan
-	if err := s.service.Get(ctx, "/v1/plan?"+in.Operation.query().Encode(), &p); err != nil {
+	if err := s.service.Get(ctx, "/v1/plan?"+query.Encode(), &p); err != nil {
 		return nil, planOutput{}, err
 	}
 	out := planOutput{
@@ -297,7 +298,7 @@ func viewOf(r requests.OpRequest) requestView {
 		Class:     op.Class(r.Class),
 		Target:    apiclient.TargetText(r.Target, ""),
 		Reason:    r.Reason,
-		Approvals: approvalsText(&r),
+		Approvals: apiclient.ApprovalsText(&r),
 		Status:    statusOf(r),
 		Wait:      waitOf(r),
 		MaySign:   r.MaySign,
@@ -310,7 +311,7 @@ func viewOf(r requests.OpRequest) requestView {
 	if r.Unchecked != nil {
 		v.Status += " " + r.Unchecked.Title + "."
 	}
-	if warnings := pruneWarnings(&r); r.IsWaiting() && len(warnings) > 0 {
+	if warnings := apiclient.PruneWarnings(&r); r.IsWaiting() && len(warnings) > 0 {
 		v.Status += " Tell people: " + strings.Join(texts(warnings), ". ") + "."
 	}
 

@@ -1,4 +1,4 @@
-package approvals
+package mcpserver
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
@@ -28,13 +29,6 @@ func waitOf(r requests.OpRequest) *waitView {
 		v.Day = s.RunsAt
 	}
 	return v
-}
-
-func stateOf(r requests.OpRequest) bin.State {
-	if r.Wait == nil {
-		return bin.StateNone
-	}
-	return r.OrderStatus().Guest
 }
 
 // statusOf describes the status of a request and its guest.
@@ -69,7 +63,7 @@ func statusOf(r requests.OpRequest) string {
 
 // guestInWords returns a sentence about the recycle bin, followed by a space; empty if there is nothing to say.
 func guestInWords(r requests.OpRequest) string {
-	switch s := stateOf(r); {
+	switch s := apiclient.WaitState(r); {
 	case s == bin.StateKept:
 		return "The guest was kept. "
 	case s == bin.StateLeaving:
