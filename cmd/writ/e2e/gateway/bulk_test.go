@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -72,5 +73,40 @@ func TestBulkStartLeavesOutGuestsInRecycleBin(t *testing.T) {
 		if a := alice.call("POST", node, ""); a.Success != 1 {
 			t.Errorf("the start of the guests with autostart: got %+v", a)
 		}
+	})
+}
+
+func TestBulkShutdownSaysWhyItRefusesAllGuests(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewSite(t, "pve1", "pve2")
+		for vmid := 200; vmid < 220; vmid++ {
+			addGuest(w, vmid, "elsewhere")
+		}
+		w.Start()
+		alice := pageOf(w, "ui-alice")
+
+		const path = "/nodes/pve2/stopall"
+		alice.wantRefused("POST", path, "vms=105,4711", "guest 105: it is not there; guest 4711: it is not there")
+		alice.wantRefused("POST", path, "vms="+numberRange(120), "guest 217: it is not there; and 2 more")
+		_, unused, _ := strings.Cut(numberRange(50), "105,")
+		alice.wantRefused("POST", path, "vms="+unused, "guest 106: it is not there")
+
+		injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Path: "/cluster/resources", Status: 500, Reason: "broken", Times: -1})
+		alice.wantRefused("POST", path, "vms=105", "broken")
+		alice.wantRefused("POST", path, "vms="+numberRange(120), "broken")
+	})
+}
+
+func TestBulkShutdownReportsThatHostStartedNoTask(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		letStopsPass(w, "100-199")
+		w.Sim.PowerGuest(105, true)
+		w.Sim.PowerGuest(911, true)
+
+		const path = "/nodes/pve1/stopall"
+		injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 500})
+		pageOf(w, "ui-alice").wantRefused("POST", path, "vms=105,911", "no task for the guests [105]")
+		w.Until("the request for 911", func() bool { return len(w.Requests()) == 1 })
 	})
 }

@@ -1,0 +1,65 @@
+package proxmox_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// Stored plans have these phrases, and they decide which unread guests an approval covers.
+func TestPhrasesOfUnreadGuestsNeverChange(t *testing.T) {
+	on := func(node string, typ op.GuestType, vmid int) inventory.Placement {
+		return inventory.Placement{Node: node, Guest: op.Guest{Type: typ, VMID: vmid}}
+	}
+	skipped := inventory.SkippedGuests{
+		Offline: []inventory.Placement{on("b", op.LXC, 301), on("b", op.QEMU, 302)},
+		Refused: []inventory.Placement{on("a", op.LXC, 501)},
+	}
+
+	all, refused := skipped.Texts()
+	gaps := proxmox.NotSeen(new(inventory.Cluster), all, refused)
+	if len(gaps) != 2 || gaps[0].Why != "not seen, as their nodes are off: lxc/301, qemu/302 on node b" ||
+		gaps[1].What != "whether its disks are used by lxc/501 on node a" {
+		t.Errorf("got the gaps %+v", gaps)
+	}
+
+	const five = "lxc/301, lxc/302, lxc/303, lxc/304, lxc/305"
+	short := host.ShortenUnread([]string{five + ", lxc/306, lxc/307 on node b"})
+	if !slices.Equal(short, []string{five + " and 2 more on node b"}) {
+		t.Errorf("got the shortened entries %q", short)
+	}
+}
+
+func TestPlanHasNoDigestIfAnyReadOfConfigurationFails(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const path = "/nodes/pve1/qemu/107/config"
+	for answered := 0; ; answered++ {
+		r := proxmoxtest.NewClassRig(t, false)
+		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Snapshots = []string{"first"} })
+		_, before := r.Calls.Since(0)
+		r.Calls.After(answered, func() {
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 400, Times: -1})
+		})
+
+		plan, err := r.Host.Plan(t.Context(), proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU))
+		if err == nil {
+			_, err = plan.Digest()
+		}
+
+		later, _ := r.Calls.Since(before + answered)
+		if !slices.Contains(later, path) {
+			return
+		}
+		if err == nil {
+			t.Errorf("after %d answers: got a digest for %s", answered, proxmoxtest.FormatPlan(plan))
+		}
+	}
+}
