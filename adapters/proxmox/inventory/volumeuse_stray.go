@@ -18,50 +18,86 @@ func (st *Storages) stray(ctx context.Context, node string, guest op.Guest, own 
 		if bool(s.Disabled) || !s.On(node) || !op.HoldsDisks(s.Content, guest.Type) {
 			continue
 		}
-		// The host looks for them after it has removed the guest's own disks. If it can't list a storage
-		// then, it stops: the disks are gone, but the guest isn't.
-		switch why, err := st.unusable(ctx, node, s.Name); {
-		case err != nil:
+		if err := st.requireSearchable(ctx, node, s.Name); err != nil {
 			return nil, err
-		case why.Exists():
-			return nil, fmt.Errorf(
-				"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: "+
-					"bring the storage back, or leave destroy_unreferenced_disks out. "+
-					"If the storage is gone for good, disable it: any disks on it then stay behind",
-				why)
 		}
-		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)
-		if err := st.host.WouldListDisks(ctx, s.Name, guest.VMID, what); err != nil {
-			signer := st.host.Signer
-			if signer == nil || signer.Claimed == nil || !signer.tolerates(err, what) {
-				return nil, err
-			}
-			for volid := range signer.Claimed {
-				if strings.HasPrefix(volid, s.Name+":") && !slices.Contains(own, volid) {
-					found = append(found, volid)
-				}
-			}
-			continue
-		}
-		rows, err := st.host.VolumesOf(ctx, node, s.Name, guest.VMID)
+
+		disks, err := st.strayOn(ctx, nodeStorage{node, s.Name}, guest.VMID, own)
 		if err != nil {
 			return nil, err
 		}
-		for _, row := range rows {
-			disk := row.Content == "images" || row.Content == "rootdir"
-			if !disk || row.VMID == nil || int(*row.VMID) != guest.VMID {
-				continue
-			}
-			known, err := st.isOneOf(ctx, node, row.VolID, own)
-			if err != nil {
-				return nil, err
-			}
-			if !known {
-				found = append(found, row.VolID)
-			}
+		found = append(found, disks...)
+	}
+
+	slices.Sort(found)
+	return found, nil
+}
+
+// requireSearchable returns an error if the host can't search a storage for unreferenced disks. The host
+// searches after it has removed the guest's own disks. If it can't list a storage then, it stops: the disks
+// are gone, but the guest isn't.
+func (st *Storages) requireSearchable(ctx context.Context, node, storage string) error {
+	why, err := st.unusable(ctx, node, storage)
+	if err != nil {
+		return err
+	}
+	if why.Exists() {
+		return fmt.Errorf(
+			"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: "+
+				"bring the storage back, or leave destroy_unreferenced_disks out. "+
+				"If the storage is gone for good, disable it: any disks on it then stay behind",
+			why)
+	}
+	return nil
+}
+
+// strayOn returns a guest's unreferenced disks on one storage. A signer who may not list the storage gets
+// those that the request names.
+func (st *Storages) strayOn(ctx context.Context, at nodeStorage, vmid int, own []string) ([]string, error) {
+	what := fmt.Sprintf("which disks of guest %d storage %s has", vmid, at.storage)
+	if err := st.host.WouldListDisks(ctx, at.storage, vmid, what); err != nil {
+		signer := st.host.Signer
+		if signer == nil || signer.Claimed == nil || !signer.tolerates(err, what) {
+			return nil, err
+		}
+		return signer.claimedStray(at.storage, own), nil
+	}
+	return st.listStray(ctx, at, vmid, own)
+}
+
+// claimedStray returns the request's volumes on a storage, except for those in own.
+func (s *Signer) claimedStray(storage string, own []string) []string {
+	var found []string
+	for volid := range s.Claimed {
+		if strings.HasPrefix(volid, storage+":") && !slices.Contains(own, volid) {
+			found = append(found, volid)
 		}
 	}
-	slices.Sort(found)
+	return found
+}
+
+// listStray returns the disks that a storage lists for a guest, except for those in own.
+func (st *Storages) listStray(ctx context.Context, at nodeStorage, vmid int, own []string) ([]string, error) {
+	rows, err := st.host.VolumesOf(ctx, at.node, at.storage, vmid)
+	if err != nil {
+		return nil, err
+	}
+
+	var found []string
+	for _, row := range rows {
+		isDisk := row.Content == "images" || row.Content == "rootdir"
+		if !isDisk || row.VMID == nil || int(*row.VMID) != vmid {
+			continue
+		}
+
+		referenced, err := st.isOneOf(ctx, at.node, row.VolID, own)
+		if err != nil {
+			return nil, err
+		}
+		if !referenced {
+			found = append(found, row.VolID)
+		}
+	}
 	return found, nil
 }
 
