@@ -166,7 +166,7 @@ func (st *Storages) StillOn(
 	ctx context.Context, node string, guest op.Guest, volids []string,
 ) (found []VolumeOnNode, off []string, err error) {
 	l := &diskSearch{Storages: st, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
-	if err := l.listAll(ctx, volids, false); err != nil {
+	if err := l.listOnOtherNodes(ctx, volids); err != nil {
 		return nil, nil, err
 	}
 	for _, volid := range volids {

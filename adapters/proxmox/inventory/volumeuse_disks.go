@@ -42,7 +42,7 @@ func (st *Storages) Disks(
 		return nil, nil //nolint:nilnil // a guest without disks
 	}
 	l := &diskSearch{Storages: st, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
-	if err := l.listAll(ctx, volids, true); err != nil {
+	if err := l.listAll(ctx, volids); err != nil {
 		return nil, err
 	}
 	for _, volid := range volids {
@@ -58,12 +58,13 @@ func (st *Storages) Disks(
 type diskSearch struct {
 	*Storages
 
-	node  string
-	guest op.Guest
-	lists map[diskListKey]*listing // nil where the node is off
-	jobs  []ReplicationJob         // replication jobs of the guest
-	off   []string                 // other nodes that may have the guest's volumes
-	seen  op.DisksSeen
+	node   string
+	guest  op.Guest
+	lists  map[diskListKey]*listing // nil where the node is off, or can't use the storage
+	online map[string]bool          // by node; nil until it is needed
+	jobs   []ReplicationJob         // replication jobs of the guest
+	off    []string                 // other nodes that may have the guest's volumes
+	seen   op.DisksSeen
 }
 
 func (l *diskSearch) keyOf(volid string) diskListKey { return diskListKeyOf(l.node, l.guest, volid) }
@@ -75,58 +76,106 @@ func diskListKeyOf(node string, guest op.Guest, volid string) diskListKey {
 	return p
 }
 
-// listAll lists the guest's volumes on each storage and node, in parallel. Unless here is set, it skips the
-// node that carries out the op.
-func (l *diskSearch) listAll(ctx context.Context, volids []string, here bool) error {
-	var online map[string]bool
+// listAll lists the guest's volumes on the node that carries out the op, and on the nodes that don't share
+// their storage with it.
+func (l *diskSearch) listAll(ctx context.Context, volids []string) error {
 	for _, volid := range volids {
-		p := l.keyOf(volid)
-		onNode := l.byName(p.storage).On(l.node)
-		if here && onNode {
-			l.lists[p] = new(listing)
+		key := l.keyOf(volid)
+		onNode := l.byName(key.storage).On(l.node)
+		if onNode {
+			l.lists[key] = new(listing)
 		}
-		if l.Everywhere(p.storage) && (onNode || !here) {
+
+		if onNode && l.Everywhere(key.storage) {
 			continue
 		}
-		if online == nil {
-			state, err := l.host.State(ctx, l.host.Front)
-			if err != nil {
-				return err
-			}
-			online = state.Online
-		}
-		for other, on := range online {
-			p.node = other
-			if other == l.node || !l.byName(p.storage).On(other) {
-				continue
-			}
-			l.lists[p] = nil
-			if on {
-				l.lists[p] = new(listing)
-			} else {
-				l.off = append(l.off, other)
-			}
-		}
-	}
-	readLists(ctx, l.host, l.lists)
-	for _, p := range slices.SortedFunc(maps.Keys(l.lists), diskListKey.compare) { // so that each look reports the same error
-		list := l.lists[p]
-		if list == nil || list.err == nil {
-			continue
-		}
-		if p.node == l.node || !cantUse(list.err) {
-			return list.err
-		}
-		l.lists[p] = nil // that node can't use the storage
-	}
-	for p := range l.lists {
-		if p.node != l.node && l.isReplicable(p.storage) {
-			var err error
-			l.jobs, err = l.host.ReplicationJobs(ctx, l.guest.VMID)
+		if err := l.addOtherNodes(ctx, key); err != nil {
 			return err
 		}
 	}
+	return l.read(ctx)
+}
+
+// listOnOtherNodes lists the guest's volumes on all nodes but the one that carries out the op. It skips
+// shared storages.
+func (l *diskSearch) listOnOtherNodes(ctx context.Context, volids []string) error {
+	for _, volid := range volids {
+		key := l.keyOf(volid)
+		if l.Everywhere(key.storage) {
+			continue
+		}
+		if err := l.addOtherNodes(ctx, key); err != nil {
+			return err
+		}
+	}
+	return l.read(ctx)
+}
+
+// addOtherNodes adds an unread list for each other node that has the key's storage.
+func (l *diskSearch) addOtherNodes(ctx context.Context, key diskListKey) error {
+	if l.online == nil {
+		state, err := l.host.State(ctx, l.host.Front)
+		if err != nil {
+			return err
+		}
+		l.online = state.Online
+	}
+
+	for node, online := range l.online {
+		if node == l.node || !l.byName(key.storage).On(node) {
+			continue
+		}
+
+		key.node = node
+		if online {
+			l.lists[key] = new(listing)
+		} else {
+			l.lists[key] = nil
+			l.off = append(l.off, node)
+		}
+	}
 	return nil
+}
+
+// read fills the lists, and then reads the replication jobs that may explain copies in them.
+func (l *diskSearch) read(ctx context.Context) error {
+	readLists(ctx, l.host, l.lists)
+	if err := l.dropUnusable(); err != nil {
+		return err
+	}
+	if !l.mayListReplicas() {
+		return nil
+	}
+
+	var err error
+	l.jobs, err = l.host.ReplicationJobs(ctx, l.guest.VMID)
+	return err
+}
+
+// dropUnusable drops the lists of other nodes that can't use the storage. It returns the first error of any
+// other kind, in sorted order, so that each look reports the same one.
+func (l *diskSearch) dropUnusable() error {
+	for _, key := range slices.SortedFunc(maps.Keys(l.lists), diskListKey.compare) {
+		list := l.lists[key]
+		if list == nil || list.err == nil {
+			continue
+		}
+		if key.node == l.node || !cantUse(list.err) {
+			return list.err
+		}
+		l.lists[key] = nil
+	}
+	return nil
+}
+
+// mayListReplicas reports whether the search covers a replicable storage on another node.
+func (l *diskSearch) mayListReplicas() bool {
+	for key := range l.lists {
+		if key.node != l.node && l.isReplicable(key.storage) {
+			return true
+		}
+	}
+	return false
 }
 
 // readLists reads the lists in parallel, except for those that are nil.
