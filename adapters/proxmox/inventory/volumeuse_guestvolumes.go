@@ -30,75 +30,112 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 	if err != nil || nothingToCheck {
 		return seen, err
 	}
-	for _, volid := range slices.Sorted(maps.Keys(ownerErrors)) {
-		if h.Signer.tolerates(ownerErrors[volid], "whose "+volid+" is") {
-			delete(ownerErrors, volid)
-		}
-		if IsPrivilegeError(ownerErrors[volid]) {
-			return seen, ownerErrors[volid]
-		}
+	if err := checkOwnerPrivileges(h.Signer, ownerErrors); err != nil {
+		return seen, err
 	}
-	m, err := ReadStorages(ctx, h)
+
+	storages, err := ReadStorages(ctx, h)
 	if err != nil {
 		return seen, err
 	}
-	m.owner = g.VMID
-	m.checkTogether(ctx, seen.Node, storagesOf(volids))
+	storages.owner = g.VMID
+	storages.checkTogether(ctx, seen.Node, storagesOf(volids))
+
 	if stray {
-		if seen.Stray, err = m.stray(ctx, seen.Node, g, volids); err != nil {
+		if seen.Stray, err = storages.stray(ctx, seen.Node, g, volids); err != nil {
 			return seen, err
 		}
 		volids = append(volids, seen.Stray...)
 		seen.Volumes = slices.Sorted(slices.Values(slices.Concat(seen.Volumes, seen.Stray)))
 	}
-	var look []string
-	for _, volid := range volids {
-		storage, _, _ := strings.Cut(volid, ":")
-		why, err := m.unusable(ctx, seen.Node, storage)
-		if err == nil && !why.Exists() {
-			err = ownerErrors[volid]
-		}
-		if err != nil {
-			return seen, err
-		}
-		if why.Exists() {
-			seen.Stays = append(seen.Stays, op.VolumeProblem{Volume: volid, Why: why.String()})
-		}
-		// A guest may have moved, without its disks, to a node that lacks their storage.
-		mayBeLeftBehind := !m.Everywhere(storage) && !m.byName(storage).On(seen.Node)
-		if !why.Exists() || mayBeLeftBehind {
-			look = append(look, volid)
-		}
+
+	toFind, err := storages.addStays(ctx, &seen, volids, ownerErrors)
+	if err != nil {
+		return seen, err
 	}
+
 	if seen.Template {
 		ctx = host.SkipGuests(ctx, nil) // its linked clones matter, even if they wait in the recycle bin
 	}
-	uses, skipped, err := m.Users(ctx, VolumeQuery{Node: seen.Node, VolIDs: volids, Own: &g, SkipUnreadable: true})
+	query := VolumeQuery{Node: seen.Node, VolIDs: volids, Own: &g, SkipUnreadable: true}
+	uses, skipped, err := storages.Users(ctx, query)
 	if err != nil {
 		return seen, err
 	}
 	addUsers(&seen, uses, skipped)
-	if seen.Disks, err = m.Disks(ctx, seen.Node, g, look, config.ExpectedSizes()); err != nil {
+
+	if seen.Disks, err = storages.Disks(ctx, seen.Node, g, toFind, config.ExpectedSizes()); err != nil {
 		return seen, err
 	}
-	list := h.ListOnce()
-	for _, volid := range seen.Volumes {
-		storage, _, _ := strings.Cut(volid, ":")
-		if !m.mayHaveUnnamedClones(seen, volid) {
-			continue
-		}
-		if why, _ := m.unusable(ctx, seen.Node, storage); why.Exists() {
-			continue // it stays
-		}
-		rows, err := list(ctx, seen.Node, storage, 0) // clones belong to other guests
-		if err != nil {
-			return seen, fmt.Errorf("look for clones of %s: %w", volid, err)
-		}
-		seen.Clones = append(seen.Clones, ClonesOf(volid, rows)...)
+
+	if err := storages.addUnnamedClones(ctx, &seen); err != nil {
+		return seen, err
 	}
 	slices.Sort(seen.Clones)
 	seen.Clones = slices.Compact(seen.Clones)
 	return seen, nil
+}
+
+// checkOwnerPrivileges returns an error if the reader lacks a privilege to see who owns a volume. A signer
+// can continue without it, so a signer's errors of that kind are deleted from ownerErrors.
+func checkOwnerPrivileges(signer *Signer, ownerErrors map[string]error) error {
+	for _, volid := range slices.Sorted(maps.Keys(ownerErrors)) {
+		switch err := ownerErrors[volid]; {
+		case signer.tolerates(err, "whose "+volid+" is"):
+			delete(ownerErrors, volid)
+		case IsPrivilegeError(err):
+			return err
+		}
+	}
+	return nil
+}
+
+// addStays adds the volumes to seen that stay behind because the host can't use their storage. It returns
+// the volumes to look for on the nodes. An unknown owner is only an error if the host can remove the volume.
+func (st *Storages) addStays(
+	ctx context.Context, seen *op.Observed, volids []string, ownerErrors map[string]error,
+) ([]string, error) {
+	var toFind []string
+	for _, volid := range volids {
+		storage, _, _ := strings.Cut(volid, ":")
+		why, err := st.unusable(ctx, seen.Node, storage)
+		switch {
+		case err != nil:
+			return nil, err
+		case why.Exists():
+			seen.Stays = append(seen.Stays, op.VolumeProblem{Volume: volid, Why: why.String()})
+		case ownerErrors[volid] != nil:
+			return nil, ownerErrors[volid]
+		}
+
+		// A guest may have moved, without its disks, to a node that lacks their storage.
+		mayBeLeftBehind := !st.Everywhere(storage) && !st.byName(storage).On(seen.Node)
+		if !why.Exists() || mayBeLeftBehind {
+			toFind = append(toFind, volid)
+		}
+	}
+	return toFind, nil
+}
+
+// addUnnamedClones adds the linked clones to seen that only a storage's full list shows.
+func (st *Storages) addUnnamedClones(ctx context.Context, seen *op.Observed) error {
+	list := st.host.ListOnce()
+	for _, volid := range seen.Volumes {
+		if !st.mayHaveUnnamedClones(*seen, volid) {
+			continue
+		}
+		storage, _, _ := strings.Cut(volid, ":")
+		if why, _ := st.unusable(ctx, seen.Node, storage); why.Exists() {
+			continue // the volume stays behind
+		}
+
+		rows, err := list(ctx, seen.Node, storage, 0) // clones belong to other guests
+		if err != nil {
+			return fmt.Errorf("look for clones of %s: %w", volid, err)
+		}
+		seen.Clones = append(seen.Clones, ClonesOf(volid, rows)...)
+	}
+	return nil
 }
 
 func storagesOf(volids []string) (names []string) {
