@@ -73,6 +73,20 @@ func sectionOf(c inventory.GuestConfig) section {
 	return s
 }
 
+// ownDrives returns the guest's own volumes by their keys, except for those in CD drives.
+func (s section) ownDrives() map[string]string {
+	drives := make(map[string]string)
+	for _, volid := range s.volumes {
+		if s.discs[volid] {
+			continue // the host recreates the cloud-init disk
+		}
+		for _, key := range s.where[volid] {
+			drives[key] = volid
+		}
+	}
+	return drives
+}
+
 var errChanged = errors.New("the guest's configuration was changed while it was being read; try again")
 
 // loseGuest takes away a guest's configuration, volumes and snapshots. A destroy removes the guest's own volumes
@@ -84,60 +98,76 @@ func (x *planner) loseGuest(ctx context.Context) {
 		with = "with notes and tags; firewall rules stay, and apply to what is restored, unless the backup has its own"
 	}
 	x.addLoss(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Note: with})
+
 	next, err := x.section(ctx, "")
 	if err != nil {
 		x.unreadLoss("the guest's volumes", err)
 		return
 	}
-	owned := map[string]string{} // volume -> where
-	sizes := map[string]int64{}
-	x.drives, x.sizes, x.mountPaths = map[string]string{}, sizes, next.mountPaths
-	add := func(s section, volids []string, what string) {
-		for _, volid := range volids {
-			if err := s.ownerErrors[volid]; err != nil && x.seen.Stays.Of(volid) == "" {
-				x.unreadLoss("whose "+volid+" is", err)
-			}
-			where := strings.TrimSpace(what + " " + strings.Join(s.where[volid], ", "))
-			if s.unsaved[volid] {
-				where += "; backups leave it out"
-			}
-			if owned[volid] == "" {
-				owned[volid] = where
-			}
-			if n, ok := s.sizes[volid]; ok {
-				sizes[volid] = n
-			}
-		}
-	}
-	add(next, next.volumes, "")
-	for _, volid := range next.volumes {
-		for _, key := range next.where[volid] {
-			if !next.discs[volid] { // the host recreates the cloud-init disk
-				x.drives[key] = volid
-			}
-		}
-	}
+
+	owned := ownedVolumes{where: map[string]string{}, sizes: map[string]int64{}}
+	x.drives = next.ownDrives()
+	x.sizes = owned.sizes
+	x.mountPaths = next.mountPaths
+
+	x.addOwned(owned, next, next.volumes, "")
 	if next.digest != x.seen.Digest || !x.host.HasOneSection(x.seen) {
-		x.addSnapshots(ctx, func(name string, s section) {
-			if s.memory != "" && slices.Contains(s.volumes, s.memory) {
-				add(s, []string{s.memory}, "memory of snapshot "+api.Clip(name))
-			}
-		})
-		// Read last: if its digest is the expected one, nothing changed meanwhile.
-		now, err := x.section(api.ReadAgain(ctx), "?current=1")
-		switch {
-		case err != nil:
-			x.unreadLoss("the guest's volumes", err)
-		case now.digest != x.seen.Digest || next.digest != x.seen.Digest:
-			x.unreadLoss("the guest's volumes", errChanged)
-		}
-		add(now, now.volumes, "until a restart:")
+		x.addOtherSections(ctx, owned, next)
 	}
 	for _, volid := range x.seen.Stray {
-		owned[volid] = "has the guest's number, and no configuration names it: it may be an earlier guest's"
+		owned.where[volid] = "has the guest's number, and no configuration names it: it may be an earlier guest's"
 	}
-	x.loseVolumes(ctx, owned, sizes)
-	x.noteOthers(next, owned)
+
+	x.loseVolumes(ctx, owned.where, owned.sizes)
+	x.noteOthers(next, owned.where)
+}
+
+// ownedVolumes collects a guest's own volumes from all its sections.
+type ownedVolumes struct {
+	where map[string]string // volume -> where the guest has it
+	sizes map[string]int64  // as far as the sections state them
+}
+
+// addOwned adds volumes of a section to owned. The label names the section. A volume that is in several sections
+// keeps its first place, and gets its last size.
+func (x *planner) addOwned(owned ownedVolumes, s section, volids []string, label string) {
+	for _, volid := range volids {
+		if err := s.ownerErrors[volid]; err != nil && x.seen.Stays.Of(volid) == "" {
+			x.unreadLoss("whose "+volid+" is", err)
+		}
+
+		where := strings.TrimSpace(label + " " + strings.Join(s.where[volid], ", "))
+		if s.unsaved[volid] {
+			where += "; backups leave it out"
+		}
+		if owned.where[volid] == "" {
+			owned.where[volid] = where
+		}
+
+		if size, ok := s.sizes[volid]; ok {
+			owned.sizes[volid] = size
+		}
+	}
+}
+
+// addOtherSections takes away the guest's snapshots. It adds their memory to owned, and also the volumes that the
+// guest has before its pending changes. Next is the section after those changes.
+func (x *planner) addOtherSections(ctx context.Context, owned ownedVolumes, next section) {
+	x.addSnapshots(ctx, func(name string, s section) {
+		if s.memory != "" && slices.Contains(s.volumes, s.memory) {
+			x.addOwned(owned, s, []string{s.memory}, "memory of snapshot "+api.Clip(name))
+		}
+	})
+
+	// Read last: if its digest is the expected one, nothing changed meanwhile.
+	now, err := x.section(api.ReadAgain(ctx), "?current=1")
+	switch {
+	case err != nil:
+		x.unreadLoss("the guest's volumes", err)
+	case now.digest != x.seen.Digest || next.digest != x.seen.Digest:
+		x.unreadLoss("the guest's volumes", errChanged)
+	}
+	x.addOwned(owned, now, now.volumes, "until a restart:")
 }
 
 // addSnapshots takes away the guest's snapshots, and shows the configuration of each.
