@@ -33,70 +33,129 @@ type volumeMove struct {
 // removed means that the attempt's task reports that it removed everything, so what began later found nothing.
 // everywhere means that all nodes have access to the volumes, so that any of them may have moved them.
 func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywhere bool) (volumeMove, error) {
-	tr, err := p.Host.filterFor(ctx, p.Attempt)
+	filter, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return volumeMove{}, err
 	}
-	m := volumeMove{Owners: []int{vmid}}
-	var why []string
-	var moves []inventory.TaskRow
-	var own bool    // it is listed
-	var ended int64 // by its node's clock; 0 if unknown
-	look := func(row inventory.TaskRow, u api.UPID) {
-		switch {
-		case tr.Matches(u):
-			own = true
-			if row.End != nil {
-				ended = max(ended, int64(*row.End))
-			}
-		case slices.Contains(movingTasks, u.Type) && ownerInID(u.ID) == vmid && ranSince(row, tr.From):
-			moves = append(moves, row)
-		}
-	}
-	reaches, err := p.Host.EachTask(ctx, tr.Node, tr.From, look)
-	if err != nil {
+	search := moveSearch{filter: filter, vmid: vmid, removed: removed}
+
+	if err := search.readOwnNode(ctx, p.Host.Cluster); err != nil {
 		return volumeMove{}, err
 	}
 	if everywhere {
-		state, err := p.Host.State(ctx, p.Host.Front)
-		if err != nil {
+		if err := search.readOtherNodes(ctx, p.Host.Cluster); err != nil {
 			return volumeMove{}, err
 		}
-		for _, node := range slices.Sorted(maps.Keys(state.Online)) {
-			switch {
-			case node == tr.Node:
-			case state.Online[node]:
-				if _, err := p.Host.EachTask(ctx, node, tr.From-maxNodeClockSkew, look); err != nil {
-					return volumeMove{}, err
-				}
-			case !removed:
-				why = append(why, fmt.Sprintf("node %s is off, so writ can't tell whether a task there has moved it", node))
-			}
-		}
 	}
-	if !removed && !own && !reaches {
-		why = append(why, fmt.Sprintf("node %s does not list the attempt's task any more, nor what else was done", tr.Node))
+	return search.result(), nil
+}
+
+// A moveSearch searches the nodes' task lists for moves of a guest's volumes.
+type moveSearch struct {
+	filter  inventory.TaskFilter // matches the attempt's own task
+	vmid    int
+	removed bool // see findVolumeMove
+
+	moves       []movingTask
+	ownListed   bool     // the attempt's task is listed
+	ownEnded    int64    // when that task ended, by its node's clock; 0 if unknown
+	reachesBack bool     // the list of the attempt's node goes back to the announcement
+	offline     []string // nodes that couldn't be asked
+}
+
+// A movingTask is a task that moves or renames volumes.
+type movingTask struct {
+	upid   string // as the node lists it
+	parsed api.UPID
+}
+
+// readOwnNode reads the tasks of the attempt's node.
+func (s *moveSearch) readOwnNode(ctx context.Context, h *inventory.Cluster) (err error) {
+	s.reachesBack, err = h.EachTask(ctx, s.filter.Node, s.filter.From, s.noteTask)
+	return err
+}
+
+// readOtherNodes reads the tasks of all other nodes that are online.
+func (s *moveSearch) readOtherNodes(ctx context.Context, h *inventory.Cluster) error {
+	state, err := h.State(ctx, h.Front)
+	if err != nil {
+		return err
 	}
-	for _, row := range moves {
-		u, err := api.ParseUPID(row.UPID)
-		if err != nil {
-			return volumeMove{}, err
-		}
-		latest := ended
-		if u.Node != tr.Node {
-			latest += maxNodeClockSkew
-		}
-		if removed && ended != 0 && int64(u.Start) > latest {
+
+	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
+		if node == s.filter.Node {
 			continue
 		}
-		why = append(why, "task "+row.UPID+" may have taken it elsewhere")
-		if _, to, ok := strings.Cut(u.ID, ">"); ok {
-			m.Owners = append(m.Owners, ownerInID(to))
+		if !state.Online[node] {
+			s.offline = append(s.offline, node)
+			continue
+		}
+		if _, err := h.EachTask(ctx, node, s.filter.From-maxNodeClockSkew, s.noteTask); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// noteTask records a listed task if it is the attempt's own, or moves the guest's volumes.
+func (s *moveSearch) noteTask(row inventory.TaskRow, u api.UPID) {
+	switch {
+	case s.filter.Matches(u):
+		s.ownListed = true
+		if row.End != nil {
+			s.ownEnded = max(s.ownEnded, int64(*row.End))
+		}
+	case slices.Contains(movingTasks, u.Type) && ownerInID(u.ID) == s.vmid && ranSince(row, s.filter.From):
+		s.moves = append(s.moves, movingTask{upid: row.UPID, parsed: u})
+	}
+}
+
+// result returns the moves that the task lists show or can't rule out.
+func (s *moveSearch) result() volumeMove {
+	why := s.gaps()
+	owners := []int{s.vmid}
+	for _, move := range s.moves {
+		if s.beganAfterRemoval(move.parsed) {
+			continue
+		}
+		why = append(why, "task "+move.upid+" may have taken it elsewhere")
+		if _, to, ok := strings.Cut(move.parsed.ID, ">"); ok {
+			owners = append(owners, ownerInID(to))
+		}
+	}
+
 	slices.Sort(why)
-	m.Why = op.Because(strings.Join(slices.Compact(why), "; "))
-	return m, nil
+	why = slices.Compact(why)
+	return volumeMove{Why: op.Because(strings.Join(why, "; ")), Owners: owners}
+}
+
+// gaps returns why the task lists may lack a move. Gaps only count if the attempt's task doesn't report the removal.
+func (s *moveSearch) gaps() []string {
+	if s.removed {
+		return nil
+	}
+
+	var why []string
+	for _, node := range s.offline {
+		why = append(why, fmt.Sprintf("node %s is off, so writ can't tell whether a task there has moved it", node))
+	}
+	if !s.ownListed && !s.reachesBack {
+		why = append(why, fmt.Sprintf("node %s does not list the attempt's task any more, nor what else was done", s.filter.Node))
+	}
+	return why
+}
+
+// beganAfterRemoval reports whether a task certainly began after the attempt's task had removed the volumes.
+func (s *moveSearch) beganAfterRemoval(u api.UPID) bool {
+	if !s.removed || s.ownEnded == 0 {
+		return false
+	}
+
+	latestEnd := s.ownEnded
+	if u.Node != s.filter.Node {
+		latestEnd += maxNodeClockSkew
+	}
+	return int64(u.Start) > latestEnd
 }
 
 // findMigration returns a migration of the guest from its node since the announcement, or "". It may have gone to another
