@@ -149,27 +149,23 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if err != nil {
 		return host.Finding{}, err
 	}
-
-	reasons := append([]string{still}, possibleChanges(p, now, quorate, opened)...)
-	if left != "" {
-		reasons = append(reasons, left)
-	}
-	if len(moved) > 0 {
-		reasons = append(reasons, fmt.Sprintf("it no longer has these volumes, and node %s does not list them: %s",
-			now.Node, strings.Join(moved, ", ")))
-	}
-	reasons = append(reasons, vols.Reasons...)
-
+	// A destroy with force stops the guest first, which leaves no trace in configuration or volumes.
 	stopped, err := forcedStop(ctx, p, now)
 	if err != nil {
 		return host.Finding{}, err
 	}
-	if stopped != "" {
-		// A destroy with force stops the guest first, which leaves no trace in configuration or volumes.
-		reasons = append(reasons, stopped)
-	}
 
-	if len(reasons) > 1 {
+	changes := guestChanges{
+		configChanged: !now.HasDigest(p.Before.Digest) && !opened,
+		locked:        now.Lock != "",
+		noQuorum:      !quorate,
+		leftBehind:    op.Because(left),
+		moved:         moved,
+		volumes:       vols,
+		stopped:       op.Because(stopped),
+	}
+	if !changes.isUntouched() {
+		reasons := append([]string{still}, changes.reasons(p.Before, now)...)
 		return changedGuest(p, quorate, reasons, lacks), nil
 	}
 
@@ -187,7 +183,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if opened {
 		config = "its configuration names the same volumes, and is not locked; " + openedText
 	}
-	reasons = append(reasons, config, "every volume that it had is there")
+	reasons := []string{still, config, "every volume that it had is there"}
 	if proof != "" {
 		reasons = append(reasons, proof)
 	}
@@ -255,17 +251,48 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 	return "", nil
 }
 
-// possibleChanges returns why a guest that still exists may not be untouched. Opened is the result of onlyUnprotected.
-func possibleChanges(p *Probe, now op.Observed, quorate, opened bool) []string {
+// guestChanges are the signs that a guest that still exists may not be untouched.
+type guestChanges struct {
+	configChanged bool // and writ's own write doesn't explain that
+	locked        bool
+	noQuorum      bool
+	leftBehind    op.Obstacle // why missing volumes aren't proven to be gone; see lostVolumes
+	moved         []string    // volumes that neither the configuration nor the node has any more
+	volumes       inventory.VolumeCheck
+	stopped       op.Obstacle // see forcedStop
+}
+
+// isUntouched reports whether there is no such sign. Only then can the destroy have had no effect.
+func (c guestChanges) isUntouched() bool {
+	sameConfig := !c.configChanged && !c.locked && !c.noQuorum
+	sameVolumes := !c.leftBehind.Exists() && len(c.moved) == 0 && len(c.volumes.Unclear) == 0
+	return sameConfig && sameVolumes && !c.stopped.Exists()
+}
+
+// reasons describes the signs for people.
+func (c guestChanges) reasons(before, now op.Observed) []string {
 	var out []string
-	if !now.HasDigest(p.Before.Digest) && !opened {
-		out = append(out, fmt.Sprintf("its configuration was changed: digest %s, it was %s", now.Digest, p.Before.Digest))
+	if c.configChanged {
+		out = append(out, fmt.Sprintf("its configuration was changed: digest %s, it was %s", now.Digest, before.Digest))
 	}
-	if now.Lock != "" {
+	if c.locked {
 		out = append(out, fmt.Sprintf("its configuration is locked (%s)", api.Clip(now.Lock)))
 	}
-	if !quorate {
+	if c.noQuorum {
 		out = append(out, "the cluster is not quorate, so its state may be old")
+	}
+
+	if c.leftBehind.Exists() {
+		out = append(out, c.leftBehind.String())
+	}
+	if len(c.moved) > 0 {
+		out = append(out, fmt.Sprintf("it no longer has these volumes, and node %s does not list them: %s",
+			now.Node, strings.Join(c.moved, ", ")))
+	}
+	out = append(out, c.volumes.Reasons...)
+
+	if c.stopped.Exists() {
+		out = append(out, c.stopped.String())
 	}
 	return out
 }
