@@ -31,11 +31,12 @@ const ledgerID = "3f9c2ab41d6e4a70"
 
 // A world is a ledger, a host with one guest, and people who are asked.
 type world struct {
-	t     *testing.T
-	store *storetest.Faulty
-	book  *client.Book
-	desk  *orders.Desk
-	drawn byte
+	t      *testing.T
+	memory *storetest.Memory // the store without its faults
+	store  *storetest.Faulty
+	book   *client.Book
+	desk   *orders.Desk
+	drawn  byte
 
 	mu       sync.Mutex
 	guest    op.Observed
@@ -49,14 +50,18 @@ type world struct {
 	ordered  []standing.ClientOp
 	applied  map[op.Nonce]bool
 
+	lead       *engine.LeadershipStatus // overrules follows
+	unreadable error                    // why the guest can't be read
+
 	withdrawn []op.Nonce
 	saidNo    bool // a withdrawal was its caller's own decision
 }
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
+	memory := storetest.NewMemory(ledgerID)
 	w := &world{
-		t: t, store: storetest.NewFaulty(storetest.NewMemory(ledgerID)),
+		t: t, memory: memory, store: storetest.NewFaulty(memory),
 		asked: make(map[op.Nonce]request.Spec), applied: make(map[op.Nonce]bool),
 		covers: fmt.Errorf("%w: there is none", standing.ErrNotCovered),
 		guest: op.Observed{
@@ -89,9 +94,14 @@ func (w *world) FindGuest(context.Context, int) (op.Target, bool, error) {
 	return op.Target{Node: "pve1", Guest: &op.Guest{Type: w.guest.Type, VMID: w.guest.VMID}}, w.guest.Found, nil
 }
 
-func (w *world) ReadGuest(context.Context, op.Target) (op.Observed, error) { return w.guest, nil }
+func (w *world) ReadGuest(context.Context, op.Target) (op.Observed, error) {
+	return w.guest, w.unreadable
+}
 
 func (w *world) Leadership() engine.LeadershipStatus {
+	if w.lead != nil {
+		return *w.lead
+	}
 	return engine.LeadershipStatus{Leads: !w.follows, Epoch: 1}
 }
 
@@ -129,7 +139,7 @@ func (w *world) apply(n op.Nonce) {
 		return
 	}
 	w.applied[n] = true
-	s, now := viewtest.NewStory(w.t, w.store, n), time.Now().UTC()
+	s, now := viewtest.NewStory(w.t, w.memory, n), time.Now().UTC()
 	s.At(now).Started()
 	s.At(now).Launching()
 	s.At(now).Running("UPID:1")
@@ -157,7 +167,7 @@ func (w *world) Make(_ context.Context, by request.Caller, a request.Spec) (requ
 		return request.Request{}, &request.RefusedError{Why: why}
 	}
 	if _, made := w.asked[a.Nonce]; !made {
-		requesttest.NewStory(w.t, w.store, a.Nonce).At(time.Now().UTC()).Made(by.Name, by.Name)
+		requesttest.NewStory(w.t, w.memory, a.Nonce).At(time.Now().UTC()).Made(by.Name, by.Name)
 	}
 	w.asked[a.Nonce] = a
 	return request.Request{}, nil
