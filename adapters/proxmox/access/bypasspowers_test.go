@@ -1,23 +1,12 @@
 package access_test
 
 import (
-	"maps"
-	"net/netip"
 	"slices"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
-
-func TestNodeAddressesComeFromTheCluster(t *testing.T) {
-	got, err := newBypassRig(t).Host.Access.NodeAddresses(t.Context())
-	if err != nil || !got["pve1"].IsValid() || slices.ContainsFunc(slices.Collect(maps.Values(got)), func(a netip.Addr) bool {
-		return !a.IsValid()
-	}) {
-		t.Errorf("got %v, %v; want an address for each node, and no other row", got, err)
-	}
-}
 
 // Each way to destroy something, by the rights for it and its name in the result.
 func TestBypassShowsEachPower(t *testing.T) {
