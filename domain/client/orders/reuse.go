@@ -40,100 +40,168 @@ type otherUse struct {
 func (d *Desk) otherUse(
 	ctx context.Context, call opCall, current op.Nonce, guest client.Guest, m client.Meaning,
 ) (*otherUse, error) {
-	var all, calls []*client.Order
-	var begun, before time.Time
-	err := d.cfg.Book.Read(ctx, call.by.Client, func(h *client.History) {
-		all = h.OrdersOn(op.Target{Guest: &op.Guest{Type: guest.Type, VMID: guest.VMID}})
-		calls = h.OrdersOn(call.in.Target)
-		begun, before = h.Begun(guest.VMID)
+	s := useSearch{desk: d, call: call, guest: guest, meaning: m}
+	if err := s.readRecord(ctx); err != nil {
+		return nil, err
+	}
+
+	if err := s.findOwnUses(ctx, current); err != nil {
+		return nil, err
+	}
+	if err := s.findGuestSeenEarlier(ctx); err != nil {
+		return nil, err
+	}
+
+	if s.last == nil {
+		return nil, nil //nolint:nilnil // there was no other use
+	}
+	if call.guest == nil && s.hasStoppedGuest(ctx) {
+		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes
+	}
+
+	s.last.restored = s.restored
+	s.last.meant = s.mayBeLate(d.cfg.Clock.Now()) || s.repeatsLateCall(ctx)
+	return s.last, nil
+}
+
+// A useSearch looks through a client's record for the other uses of a guest's number.
+type useSearch struct {
+	desk    *Desk
+	call    opCall
+	guest   client.Guest // the one that has the number now
+	meaning client.Meaning
+
+	onNumber []*client.Order // the client's orders for guests with the number
+	onTarget []*client.Order // its orders for the call's target, which can be a volume
+	begun    time.Time       // when it began to make the newest guest
+	before   time.Time       // when its previous use of the number began; zero if it had none
+
+	last     *otherUse // the newest that was found so far
+	restored bool
+}
+
+func (s *useSearch) readRecord(ctx context.Context) error {
+	err := s.desk.cfg.Book.Read(ctx, s.call.by.Client, func(h *client.History) {
+		s.onNumber = h.OrdersOn(op.Target{Guest: &op.Guest{Type: s.guest.Type, VMID: s.guest.VMID}})
+		s.onTarget = h.OrdersOn(s.call.in.Target)
+		s.begun, s.before = h.Begun(s.guest.VMID)
 	})
 	if err != nil {
-		return nil, unavailable("%v; nothing was done", err)
+		return unavailable("%v; nothing was done", err)
 	}
-	var last *otherUse
-	ended := func(at time.Time, format string, args ...any) {
-		if last == nil || at.After(last.until) {
-			last = &otherUse{until: at, why: op.Because("CAREFUL: " + call.by.Client + " " + fmt.Sprintf(format, args...))}
-		}
+	return nil
+}
+
+// What a client did with a number, in the words of the warning. Each format takes the number, and the time since.
+const (
+	useDestroyed = "destroyed another guest under number %d, or wanted to, %s ago, and may still mean that one"
+	useRestored  = "restored a backup over number %d, or wanted to, %s ago, and may mean the guest from before"
+	useTried     = "began to make a guest under number %d %s ago, and had used or tried the number before: " +
+		"this call may belong to that earlier use"
+	useSeen = "saw a guest under number %d before another program began to make this one, %s ago: it may mean the earlier guest"
+)
+
+// note remembers a use if it ended later than all others so far.
+func (s *useSearch) note(use string, ended time.Time) {
+	if s.last != nil && !ended.After(s.last.until) {
+		return
 	}
-	restored := false
-	known := before.IsZero() // how the use before the newest guest ended
-	for _, o := range all {
+
+	did := fmt.Sprintf(use, s.guest.VMID, s.desk.ago(ended))
+	s.last = &otherUse{until: ended, why: op.Because("CAREFUL: " + s.call.by.Client + " " + did)}
+}
+
+// findOwnUses notes the guests that the client's other orders were to take, and an earlier use that none of them has ended.
+func (s *useSearch) findOwnUses(ctx context.Context, current op.Nonce) error {
+	endIsUnknown := !s.before.IsZero()
+	for _, o := range s.onNumber {
 		takes := o.Intent.About().Takes
 		endsUse := takes == class.TakesGuest || takes == class.TakesGuestByRestore
 		if !endsUse || o.Nonce == current {
 			continue
 		}
-		earlier, err := d.progressOf(ctx, o)
+
+		earlier, err := s.desk.progressOf(ctx, o)
 		if err != nil {
-			return nil, unavailable("an earlier call can't be read: %v; nothing was done", err)
+			return unavailable("an earlier call can't be read: %v; nothing was done", err)
 		}
-		applied := !earlier.appliedAt.IsZero()
-		// Tools can give the next guest the identity of the last one. Then it is another one if the
-		// last one is known to be gone.
-		if !applied && !olderThanGuest(o, m) && o.Guest.Compare(guest) == op.MatchSame {
-			continue
-		}
-		if applied {
-			if takes == class.TakesGuest && earlier.appliedAt.After(begun) {
-				restored = true
-			}
-			if !o.At.Before(before) {
-				known = true
-			}
-		}
-		if at := earlier.endedAt; last == nil || at.After(last.until) { // there can be a thousand older ones
-			did := "destroyed another guest under number %d, or wanted to, %s ago, and may still mean that one"
-			if takes == class.TakesGuestByRestore {
-				did = "restored a backup over number %d, or wanted to, %s ago, and may mean the guest from before"
-			}
-			ended(at, did, guest.VMID, d.ago(at))
+
+		s.noteOrder(o, earlier)
+		if !earlier.appliedAt.IsZero() && !o.At.Before(s.before) {
+			endIsUnknown = false
 		}
 	}
-	if !known {
-		ended(begun, "began to make a guest under number %d %s ago, and had used or tried the number before: "+
-			"this call may belong to that earlier use",
-			guest.VMID, d.ago(begun))
+
+	if endIsUnknown {
+		s.note(useTried, s.begun)
 	}
-	if !m.Shown.IsZero() && !call.by.Page { // people see which guest they click on
-		made, err := d.cfg.Book.LastBegun(ctx, guest.VMID)
-		if err != nil {
-			return nil, unavailable("%v; nothing was done", err)
-		}
-		if made.After(m.Shown) {
-			ended(made, "saw a guest under number %d before another program began to make this one, %s ago: "+
-				"it may mean the earlier guest",
-				guest.VMID, d.ago(made))
-		}
+	return nil
+}
+
+// noteOrder notes an order to destroy or overwrite a guest, unless that is the present guest.
+func (s *useSearch) noteOrder(o *client.Order, p progress) {
+	// Tools can give the next guest the identity of the last one. Then it is another one if the last one is known to be gone.
+	applied := !p.appliedAt.IsZero()
+	if !applied && !olderThanGuest(o, s.meaning) && o.Guest.Compare(s.guest) == op.MatchSame {
+		return
 	}
-	if last == nil {
-		return nil, nil //nolint:nilnil // there was no other use
+
+	if o.Intent.About().Takes == class.TakesGuestByRestore {
+		s.note(useRestored, p.endedAt)
+		return
 	}
-	last.restored = restored
-	stopped := func(o *client.Order) bool {
+
+	s.note(useDestroyed, p.endedAt)
+	if applied && p.appliedAt.After(s.begun) {
+		s.restored = true
+	}
+}
+
+// findGuestSeenEarlier notes a guest that the client was shown before another program began to make the present one.
+func (s *useSearch) findGuestSeenEarlier(ctx context.Context) error {
+	if s.meaning.Shown.IsZero() || s.call.by.Page { // people see which guest they click on
+		return nil
+	}
+
+	made, err := s.desk.cfg.Book.LastBegun(ctx, s.guest.VMID)
+	if err != nil {
+		return unavailable("%v; nothing was done", err)
+	}
+
+	if made.After(s.meaning.Shown) {
+		s.note(useSeen, made)
+	}
+	return nil
+}
+
+// hasStoppedGuest reports whether the client has stopped the present guest since the last other use.
+func (s *useSearch) hasStoppedGuest(ctx context.Context) bool {
+	return slices.ContainsFunc(s.onNumber, func(o *client.Order) bool {
 		stops := o.Intent.Class == op.GuestStop || o.Intent.Class == op.GuestShutdown
-		if !stops || o.Needless || !o.At.After(last.until) {
+		if !stops || o.Needless || !o.At.After(s.last.until) {
 			return false
 		}
-		return o.Guest.Compare(guest) == op.MatchSame && host.Succeeded(d.task(ctx, o).Exit)
-	}
-	if call.guest == nil && slices.ContainsFunc(all, stopped) {
-		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes
-	}
-	late := func(at time.Time) bool { return at.Sub(last.until) < gate.VMIDCooldown }
-	// A client that repeats its call for hours still means the guest of its first call.
-	beganLateCall := func(o *client.Order) bool {
-		if !call.matches(o) || !late(o.At) {
+		return o.Guest.Compare(s.guest) == op.MatchSame && host.Succeeded(s.desk.task(ctx, o).Exit)
+	})
+}
+
+// mayBeLate reports whether a call that arrives at a time can belong to the last other use.
+func (s *useSearch) mayBeLate(at time.Time) bool { return at.Sub(s.last.until) < gate.VMIDCooldown }
+
+// repeatsLateCall reports whether the call repeats one that may have been late. A client that repeats its call for hours still
+// means the guest of its first call.
+func (s *useSearch) repeatsLateCall(ctx context.Context) bool {
+	return slices.ContainsFunc(s.onTarget, func(o *client.Order) bool {
+		if !s.call.matches(o) || !s.mayBeLate(o.At) {
 			return false
 		}
-		predatesGuest := olderThanGuest(o, m) || o.At.Before(last.until)
-		if call.guest != nil && predatesGuest {
+
+		predatesGuest := olderThanGuest(o, s.meaning) || o.At.Before(s.last.until)
+		if s.call.guest != nil && predatesGuest {
 			return false
 		}
-		return !host.Succeeded(d.task(ctx, o).Exit)
-	}
-	last.meant = late(d.cfg.Clock.Now()) || slices.ContainsFunc(calls, beganLateCall)
-	return last, nil
+		return !host.Succeeded(s.desk.task(ctx, o).Exit)
+	})
 }
 
 func (d *Desk) ago(t time.Time) time.Duration { return d.cfg.Clock.Now().Sub(t).Round(time.Second) }
