@@ -185,73 +185,29 @@ const (
 // Order accepts an operation from a client program, and returns the task to follow. Repeating the
 // call returns the same task. The error is ErrNoGuest, a *RefusedError or an *UnavailableError.
 func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error) {
-	if lead := d.cfg.Engine.Leadership(); !lead.Leads && (lead.Leader != "" || lead.Suspended == nil) {
-		return Task{}, unavailable("this instance of writ is not the leader (%s): nothing was done, so try again there",
-			lead.DescribeLeader())
-	} else if lead.Suspended != nil {
-		return Task{}, unavailable("writ launches nothing at the moment: %v; nothing was done", lead.Suspended)
-	}
-	call := opCall{by: by, in: in}
-	if in.Target.Guest != nil {
-		call.look = &host.Look{Began: d.cfg.Clock.Now()}
-		seen, err := d.cfg.Host.ReadGuest(host.WithLook(ctx, call.look), in.Target)
-		switch {
-		case err != nil:
-			return Task{}, unavailable("the guest can't be read: %v; nothing was done", err)
-		case !seen.Found:
-			// The call may arrive a second time, when the next guest has the number.
-			d.cfg.Book.See(ctx, client.Everybody, []client.Guest{{Type: in.Target.Guest.Type, VMID: in.Target.Guest.VMID}})
-			return Task{}, ErrNoGuest
-		case seen.Node != in.Target.Node:
-			// The host would say that there is none, and tools would forget a guest that lives.
-			return Task{}, refused("guest %d is on node %s, not on %s: nothing was done", seen.VMID, seen.Node, in.Target.Node)
-		}
-		call.seen, call.guest = seen, new(client.GuestOf(seen))
-		stops := in.Class == op.GuestStop || in.Class == op.GuestShutdown
-		call.needless = stops && seen.Status == "stopped"
-		if call.needless && seen.Type == op.LXC {
-			// The host returns this error for containers, but accepts the call for virtual machines.
-			return Task{}, refused("CT %d not running", seen.VMID)
-		}
-		switch {
-		case by.Shared != nil && call.needless:
-			return Task{}, refused("it is not running")
-		case by.Shared == nil && !call.needless:
-			call.obstacle = d.obstacleInConfig(ctx, call) // for several guests, the task's log says which ones can't
-		}
-	}
-	var err error
-	if call.kept, err = d.keepOf(ctx, call); err != nil {
+	if err := d.checkLaunching(); err != nil {
 		return Task{}, err
 	}
-	if call.held, err = d.holdOn(ctx, call); err != nil {
+
+	call, err := d.readCall(ctx, by, in)
+	if err != nil {
 		return Task{}, err
 	}
 	t, meaning, err := d.findOrRecordOrder(ctx, &call)
 	if err != nil {
 		return Task{}, err
 	}
+
 	if shown := t.clientView(); t.Phase == Waiting && shown.recycled {
 		if by.Page && call.obstacle != nil {
 			return Task{}, call.obstacle // the page shows nothing for a task that it already lists
 		}
 		return shown, nil
 	}
+
 	switch {
 	case call.refusal.Exists():
-		// The client hears of a refusal at once, unless a standing order was added since.
-		if !d.startPreparing(t.Order.Nonce) {
-			return Task{}, refused("%s", call.refusal)
-		}
-		err := d.runOrAsk(ctx, call, t.Order, meaning)
-		if _, temporary := errors.AsType[*UnavailableError](err); temporary && by.isLimited() {
-			err = refused("%s", call.refusal) // the error can name other guests
-		}
-		if err != nil { // the client gets no task, so the order must end here
-			_ = d.recordRefusal(ctx, t.Order, err.Error()) // otherwise it times out
-		}
-		d.finishPreparing(t.Order.Nonce)
-		if err != nil {
+		if err := d.runOrRepeatRefusal(ctx, call, t.Order, meaning); err != nil {
 			return Task{}, err
 		}
 		t = d.awaitBriefly(ctx, t.Order)
@@ -267,9 +223,49 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 		t = d.awaitBriefly(ctx, t.Order)
 	}
+
+	return d.taskOrRefusal(t, by)
+}
+
+// checkLaunching returns an error unless this instance leads, and launches ops.
+func (d *Desk) checkLaunching() error {
+	lead := d.cfg.Engine.Leadership()
+	anotherLeads := !lead.Leads && lead.Leader != ""
+
+	switch {
+	case lead.Suspended != nil && !anotherLeads:
+		return unavailable("writ launches nothing at the moment: %v; nothing was done", lead.Suspended)
+	case !lead.Leads:
+		return unavailable("this instance of writ is not the leader (%s): nothing was done, so try again there", lead.DescribeLeader())
+	}
+	return nil
+}
+
+// runOrRepeatRefusal handles a call that people aren't asked about again yet. The client hears of the refusal at once, unless a
+// standing order was added since.
+func (d *Desk) runOrRepeatRefusal(ctx context.Context, call opCall, o *client.Order, meaning client.Meaning) error {
+	if !d.startPreparing(o.Nonce) {
+		return refused("%s", call.refusal)
+	}
+
+	err := d.runOrAsk(ctx, call, o, meaning)
+	if _, temporary := errors.AsType[*UnavailableError](err); temporary && call.by.isLimited() {
+		err = refused("%s", call.refusal) // the error can name other guests
+	}
+	if err != nil { // the client gets no task, so the order must end here
+		_ = d.recordRefusal(ctx, o, err.Error()) // otherwise it times out
+	}
+
+	d.finishPreparing(o.Nonce)
+	return err
+}
+
+// taskOrRefusal returns a task as its caller may see it, or an error if its order is refused.
+func (d *Desk) taskOrRefusal(t Task, by Caller) (Task, error) {
 	if t.namesOthers && by.isLimited() {
 		t = t.WithoutOthers()
 	}
+
 	recentlyRefused := t.Phase == Ended && d.cfg.Clock.Now().Before(t.Until)
 	if t.refusedByState() || recentlyRefused {
 		return Task{}, refused("%s", t.Exit)
@@ -295,32 +291,4 @@ func (d *Desk) awaitBriefly(ctx context.Context, o *client.Order) Task {
 	}
 	d.cfg.Engine.Wait(brief, o.Nonce)
 	return d.task(ctx, o)
-}
-
-// An opCall is a client's call for an op, and what was read to decide on it.
-type opCall struct {
-	by    Caller
-	in    op.Intent
-	seen  op.Observed
-	look  *host.Look    // that has read seen; optional
-	guest *client.Guest // as it was found; nil if it is about none
-	// needless: the guest is already in that state.
-	needless bool
-	// obstacle is why the op can't run, according to the guest's configuration and status.
-	obstacle error
-	// kept is the newest keep of the guest, or of the volume's owner; nil if there is none.
-	kept *bin.Keep
-	// held is the wait from which the call would take data; nil if there is none.
-	held *hold
-	// askedAt is when people were asked for the same, if they are still deciding or have refused it. Only
-	// standing orders that were added later can let it run.
-	askedAt time.Time
-	// declined: people have said no to the same, so only they can let it run.
-	declined bool
-	// delayedSince is when the call arrived, if this is a later try.
-	delayedSince time.Time
-	// after is the order that has to stop the guest first; empty if there is none.
-	after op.Nonce
-	// refusal is why people are not asked again yet; empty: they can be.
-	refusal op.Obstacle
 }
