@@ -41,80 +41,136 @@ func (d *Desk) stepsLog(ctx context.Context, t Task, reader Reader) (log []strin
 	o := t.Order
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
 	switch {
-	case errors.Is(err, request.ErrNotFound):
+	case errors.Is(err, request.ErrNotFound): // an op under a standing order needs no request
 	case err != nil:
 		return nil, err
 	case t.recycled:
 		return d.recycledLog(ctx, r, reader)
-	case r.StandingOrder != "":
-		log = append(log, "the guest goes into the recycle bin "+r.UnderStandingOrder()+". See "+d.whereToSee(r))
 	default:
-		// Some tools show no line but the first.
-		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+text.Time(r.ExpiresAt))
-		for _, warning := range r.Plan.Warnings() {
-			log = append(log, warning.String())
-		}
-		if warning := host.OfflineWarning(r.Plan); warning != "" {
-			log = append(log, warning)
-		}
-		for _, a := range r.Approvals {
-			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, text.Time(a.At)))
-		}
+		log = d.requestLines(o, r)
 	}
-	ended, disk := false, (*op.VolumeSeen)(nil)
-	for rec, err := range journal.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(o.Nonce.Stream()), 0)) {
-		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			break
-		}
-		var e op.Event
-		if err == nil {
-			e, err = op.Decode(rec.Type, rec.Data)
-		}
-		if err != nil {
-			return nil, err
-		}
-		switch e := e.(type) {
-		case *op.Started:
-			ended = false
-			if e.Standing != nil {
-				log = append(log, "a standing order allows it, so it needs no approval")
-			}
-		case *op.Launching:
-			disk = e.Observed.Volume
-		case *op.TaskRunning:
-			if e.UPID == "" {
-				continue // the host has answered at once
-			}
-			log = append(log, "Proxmox VE's own task is "+e.UPID)
-			lines, err := d.cfg.Host.TaskLog(ctx, e.UPID)
-			if err != nil {
-				return nil, err
-			}
-			log = append(log, lines...)
-		case *op.Succeeded:
-			if len(e.Residue) > 0 {
-				log = append(log, "left behind: "+strings.Join(e.Residue, ", "))
-			}
-			// Deleting a volume doesn't change the guest's configuration.
-			if disk != nil && (disk.Content == "images" || disk.Content == "rootdir") {
-				log = append(log, fmt.Sprintf("if guest %d still lists the disk as unused, "+
-					"select it there and click Remove again: only its name is left", disk.VMID))
-			}
-		case *op.Failed:
-			if !reader.SeesGuests && namesOthers(e.Kind, e.Evidence) {
-				e.Message = inUseElsewhere
-			}
-			if ended = e.Kind != op.KindInterrupted; ended {
-				log = append(log, LastLine(e.Message))
-			} else {
-				log = append(log, e.Cause())
-			}
-		}
+
+	attempts := attemptLog{host: d.cfg.Host, reader: reader}
+	if err := attempts.read(ctx, d.cfg.Store, o.Nonce); err != nil {
+		return nil, err
 	}
-	if t.Phase == Ended && !ended {
+	log = append(log, attempts.lines...)
+
+	if t.Phase == Ended && !attempts.hasLastLine {
 		log = append(log, LastLine(t.Exit))
 	}
 	return log, nil
+}
+
+// requestLines returns the lines about an order's request, with its warnings and approvals.
+func (d *Desk) requestLines(o *client.Order, r request.Request) []string {
+	if r.StandingOrder != "" {
+		return []string{"the guest goes into the recycle bin " + r.UnderStandingOrder() + ". See " + d.whereToSee(r)}
+	}
+
+	// Some tools show no line but the first.
+	lines := []string{d.WaitsFor(o.Nonce), whenItRuns(o.Intent) + "; the request expires at " + text.Time(r.ExpiresAt)}
+
+	for _, warning := range r.Plan.Warnings() {
+		lines = append(lines, warning.String())
+	}
+	if warning := host.OfflineWarning(r.Plan); warning != "" {
+		lines = append(lines, warning)
+	}
+
+	for _, a := range r.Approvals {
+		lines = append(lines, fmt.Sprintf("approved by %s at %s", a.Person, text.Time(a.At)))
+	}
+	return lines
+}
+
+// An attemptLog turns the events of an op into lines of its task's log.
+type attemptLog struct {
+	host   Host
+	reader Reader
+
+	lines       []string
+	hasLastLine bool           // the newest attempt has failed, and its line ends the log
+	volume      *op.VolumeSeen // the op's target; nil if that is no volume
+}
+
+func (l *attemptLog) read(ctx context.Context, store eventstore.Store, n op.Nonce) error {
+	for rec, err := range journal.Records(store.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0)) {
+		if errors.Is(err, eventstore.ErrStreamNotFound) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+
+		e, err := op.Decode(rec.Type, rec.Data)
+		if err != nil {
+			return err
+		}
+		if err := l.add(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *attemptLog) add(ctx context.Context, e op.Event) error {
+	switch e := e.(type) {
+	case *op.Started:
+		l.hasLastLine = false
+		if e.Standing != nil {
+			l.lines = append(l.lines, "a standing order allows it, so it needs no approval")
+		}
+	case *op.Launching:
+		l.volume = e.Observed.Volume
+	case *op.TaskRunning:
+		return l.addHostTask(ctx, e.UPID)
+	case *op.Succeeded:
+		l.addLeftovers(e)
+	case *op.Failed:
+		l.addFailure(e)
+	}
+	return nil
+}
+
+func (l *attemptLog) addHostTask(ctx context.Context, upid string) error {
+	if upid == "" {
+		return nil // the host has answered at once
+	}
+
+	lines, err := l.host.TaskLog(ctx, upid)
+	if err != nil {
+		return err
+	}
+
+	l.lines = append(l.lines, "Proxmox VE's own task is "+upid)
+	l.lines = append(l.lines, lines...)
+	return nil
+}
+
+func (l *attemptLog) addLeftovers(e *op.Succeeded) {
+	if len(e.Residue) > 0 {
+		l.lines = append(l.lines, "left behind: "+strings.Join(e.Residue, ", "))
+	}
+
+	// Deleting a volume doesn't change the guest's configuration.
+	if v := l.volume; v != nil && (v.Content == "images" || v.Content == "rootdir") {
+		l.lines = append(l.lines, fmt.Sprintf("if guest %d still lists the disk as unused, "+
+			"select it there and click Remove again: only its name is left", v.VMID))
+	}
+}
+
+func (l *attemptLog) addFailure(e *op.Failed) {
+	if !l.reader.SeesGuests && namesOthers(e.Kind, e.Evidence) {
+		e.Message = inUseElsewhere
+	}
+
+	l.hasLastLine = e.Kind != op.KindInterrupted
+	if l.hasLastLine {
+		l.lines = append(l.lines, LastLine(e.Message))
+	} else {
+		l.lines = append(l.lines, e.Cause())
+	}
 }
 
 // LastLine is what the host writes at the end of a task's log.
