@@ -33,21 +33,41 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	if err != nil {
 		return nil, err
 	}
-	s := r.OrderStatus()
-	day, began := r.NotBefore, false
+	day, later := cutFirstDay(events, r.NotBefore)
+	history, err := d.historyOfStay(ctx, r, later, reader)
+	if err != nil {
+		return nil, err
+	}
+
+	log := d.binHeading(r, day)
+	log = append(log, pruneWarnings(r.Plan, reader)...)
+	for _, line := range history {
+		log = append(log, text.Minute(line.at)+": "+line.text)
+	}
+	log = append(log, d.warningsAfterKeep(ctx, r, reader)...)
+
+	if len(events) == 0 && r.OrderStatus().Phase != request.PhaseWaiting { // an older version has ended its stay
+		log = append(log, "the guest has left the recycle bin since")
+	}
+	return append(log, LastLine(OK)), nil
+}
+
+// cutFirstDay returns the day with which a wait began, and all other events. If it hasn't begun, that is the requested day.
+func cutFirstDay(events []bin.Event, requested time.Time) (time.Time, []bin.Event) {
+	for i, e := range events {
+		if began, ok := e.(*bin.Began); ok {
+			return began.Day, slices.Concat(events[:i], events[i+1:])
+		}
+	}
+	return requested, events
+}
+
+// historyOfStay returns the lines for a stay's events and for the approvals of its requests, oldest first.
+func (d *Desk) historyOfStay(ctx context.Context, r request.Request, events []bin.Event, reader Reader) ([]logLine, error) {
 	lines := approvalLines(r)
 	for _, e := range events {
 		head := e.Head()
-		switch e := e.(type) {
-		case *bin.Began:
-			if !began {
-				day, began = e.Day, true
-				continue
-			}
-		case *bin.Replaced:
-			if head.Request == r.Nonce {
-				continue
-			}
+		if _, replaced := e.(*bin.Replaced); replaced && head.Request != r.Nonce {
 			newer, err := d.cfg.Requests.Get(ctx, request.Caller{Name: r.AskedBy, ReadsAll: true}, head.Request)
 			if err != nil {
 				return nil, err
@@ -55,57 +75,75 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 			lines = append(lines, approvalLines(newer)...)
 			lines = append(lines, logLine{head.At, "a newer request replaces this one: " + d.whereToSee(newer)})
 		}
+
 		if line := d.describe(e, reader); line != "" {
 			lines = append(lines, logLine{head.At, line})
 		}
 	}
+
 	slices.SortStableFunc(lines, func(a, b logLine) int { return a.at.Compare(b.at) })
+	return lines, nil
+}
+
+// binHeading returns the log's first lines: what will happen to the guest, and how to keep it. Some tools show only the first.
+func (d *Desk) binHeading(r request.Request, day time.Time) []string {
 	keep := fmt.Sprintf("writ keep %d", r.Plan.Target.Owner())
-	// Some tools show no line but the first.
-	log := []string{
-		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. To keep it, run %s. To approve the removal: %s",
-			text.Minute(day), keep, d.cfg.Link(r.Nonce)),
-		"nothing is destroyed without approval; " + HowToKeep,
-	}
+
 	if r.StandingOrder != "" {
 		fate := "will be destroyed on " + text.Minute(day)
-		if s.IsHeld() {
+		if r.OrderStatus().IsHeld() {
 			fate = "is held there for now"
 		}
-		log = []string{
+		return []string{
 			fmt.Sprintf("the guest is in the recycle bin, and %s, %s. You can keep it until then: %s",
 				fate, r.UnderStandingOrder(), d.pageOr(r.Nonce, keep)),
 			"this needs no approval; " + HowToKeep + ", or run " + keep,
 		}
-	} else if !r.KeptAt.IsZero() {
-		log = append(log, "no standing order covers this removal, because the guest was kept on "+text.Minute(r.KeptAt))
-	} else if warning := host.OfflineWarning(r.Plan); warning != "" {
-		log = append(log, warning)
 	}
-	warnings := r.Plan.PruneWarnings()
-	if reader.SeesJobs {
-		log = append(log, warnings...)
-	} else if len(warnings) > 0 {
-		log = append(log, "a backup job may prune its backups while it waits")
+
+	lines := []string{
+		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. To keep it, run %s. To approve the removal: %s",
+			text.Minute(day), keep, d.cfg.Link(r.Nonce)),
+		"nothing is destroyed without approval; " + HowToKeep,
 	}
-	for _, line := range lines {
-		log = append(log, text.Minute(line.at)+": "+line.text)
+	if !r.KeptAt.IsZero() {
+		return append(lines, "no standing order covers this removal, because the guest was kept on "+text.Minute(r.KeptAt))
 	}
-	if s.GuestKept() && s.Damage != nil {
+	if warning := host.OfflineWarning(r.Plan); warning != "" {
+		return append(lines, warning)
+	}
+	return lines
+}
+
+// pruneWarnings warns of backup jobs that prune a guest's backups. It only names them if the reader may see jobs.
+func pruneWarnings(plan op.Plan, reader Reader) []string {
+	warnings := plan.PruneWarnings()
+	if len(warnings) > 0 && !reader.SeesJobs {
+		return []string{"a backup job may prune its backups while it waits"}
+	}
+	return warnings
+}
+
+// warningsAfterKeep returns what people must know about a guest that was kept.
+func (d *Desk) warningsAfterKeep(ctx context.Context, r request.Request, reader Reader) (lines []string) {
+	s := r.OrderStatus()
+	if !s.GuestKept() {
+		return nil
+	}
+
+	if s.Damage != nil {
 		if !reader.SeesGuests { // as in describe
 			s.Damage.Finding = "check them before you use it"
 		}
-		log = append(log, s.Damage.String())
+		lines = append(lines, s.Damage.String())
 	}
-	if s.GuestKept() && d.cfg.KeepWarning != nil {
+
+	if d.cfg.KeepWarning != nil {
 		if warning := d.cfg.KeepWarning(ctx, r.Plan.Target.Owner()); warning != "" {
-			log = append(log, warning)
+			lines = append(lines, warning)
 		}
 	}
-	if len(events) == 0 && s.Phase != request.PhaseWaiting { // an older version has ended its stay
-		log = append(log, "the guest has left the recycle bin since")
-	}
-	return append(log, LastLine(OK)), nil
+	return lines
 }
 
 func approvalLines(r request.Request) (lines []logLine) {
