@@ -1,21 +1,17 @@
 package request
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/text"
 )
 
 // Limits of a request.
@@ -27,9 +23,6 @@ const (
 	listTimeout = 10 * time.Second
 	// MaxOpenOfAgent is how many open requests an AI agent may have, so that people can read them all.
 	MaxOpenOfAgent = 5
-	// maxValid limits the default validity of a document. That of a guest which waits is longer, because its day can move.
-	maxValid        = 24 * time.Hour
-	maxValidWaiting = 7 * 24 * time.Hour
 )
 
 // Make reads the target from the host, and records the document that orders the op, for people to sign. After an
@@ -229,145 +222,4 @@ func encodeDocument(doc signedop.Document) ([]byte, error) {
 			"the writ would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
 	}
 	return payload, err
-}
-
-// A draftRequest is a request's document, and what was read to write it.
-type draftRequest struct {
-	doc   signedop.Document
-	plan  op.Plan
-	wait  draftWait
-	seen  op.Observed
-	facts op.Facts
-}
-
-// draft reads the target, and writes the document.
-func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (draftRequest, error) {
-	spec.Reason = signedop.TidyReason(spec.Reason)
-
-	none := func(err error) (draftRequest, error) { return draftRequest{}, err }
-	in := spec.Intent.Clone()
-	switch {
-	case !in.Class.Known():
-		return none(refused(string(gate.UnknownClass), "class", "%.64q is not one of %v", string(in.Class), op.Orderable()))
-	case in.Class.Benign():
-		return none(refused(string(gate.NotPermitted), "class", "%s is benign and takes no signatures: submit it as it is", in.Class))
-	case in.About().SubmittedByCaller && !spec.AtGateway:
-		return none(refused(string(gate.NotPermitted), "class", "%s can't be requested like this: send the call to the gateway", in.Class))
-	case spec.Reason == "":
-		return none(refused(reasonMalformed, "reason", "missing: people will read it before they sign"))
-	case spec.ValidFor < 0 || spec.ValidFor%time.Second != 0:
-		return none(refused(reasonMalformed, "valid_for", "%s is not a time in whole seconds", spec.ValidFor))
-	case spec.In < 0 || spec.In%time.Second != 0:
-		return none(refused(reasonMalformed, "in", "%s is not a time in whole seconds", spec.In))
-	}
-	queued, stopQueueing := context.WithTimeout(ctx, hostTimeout)
-	defer stopQueueing()
-	// The caller's own queue comes first, so that a caller with many requests doesn't delay others.
-	for _, queue := range []chan struct{}{d.hostSlotsOf(by.Name, in.Class), d.slotsFor(in.Class)} {
-		select {
-		case queue <- struct{}{}:
-			defer func() { <-queue }()
-		case <-queued.Done():
-			return none(unavailable("too many requests are being made; nothing was asked for"))
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, hostTimeout) // the time in the queue must not cut the plan short
-	defer cancel()
-	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
-	if h, ok := d.cfg.Host.(AheadReader); ok {
-		h.ReadAhead(spec.planning(ctx), in)
-	}
-	if g := in.Target.Guest; g != nil {
-		var err error
-		if in.Target.Node, err = findNode(ctx, d.cfg.Host, *g, in.Target.Node); err != nil {
-			return none(refusedOrUnavailable(err))
-		}
-	}
-	if err := in.Check(); err != nil {
-		return none(refused(reasonMalformed, "", "%v", err))
-	}
-	facts, err := d.cfg.Host.Facts(ctx, in.Target)
-	if err != nil {
-		return none(refusedOrUnavailable(err))
-	}
-	terms, no := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, spec.Role, by.Requester(), spec.AtOnce)
-	if terms.Role == "" {
-		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, spec), no.Detail)))
-	}
-	if spec.ValidFor > terms.MaxLifetime {
-		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s",
-			text.FormatDuration(spec.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
-	}
-	if terms.Undo > 0 {
-		ctx = d.skipWaiting(ctx)
-	}
-	seen, err := ReadTarget(ctx, d.cfg.Host, in)
-	if err == nil {
-		_, err = bin.KeepIfUnchecked(ctx, d.cfg.Store, d.cfg.Clock, d.cfg.Identity, seen)
-	}
-	if err != nil {
-		return none(refusedOrUnavailable(err))
-	}
-	if spec.Means != nil {
-		onItsDay := seen
-		if terms.Undo > 0 {
-			onItsDay.Clones = d.clonesOutsideBin(ctx, seen.Clones)
-		}
-		if other := spec.Means(onItsDay); other != "" {
-			return none(refused(reasonOther, "target", "%s", other))
-		}
-	}
-	forced := in.Class == op.GuestDestroy && in.Params.Force != nil && *in.Params.Force
-	waitsWhileRunning := spec.In > 0 && spec.after == "" && seen.Status == "running"
-	if forced && waitsWhileRunning {
-		// The desk would see it running, assume that people have started it again, and withdraw the request.
-		return none(refused(reasonNotNow, "",
-			"a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
-	}
-	in.Target.Node = seen.Node
-	var inBin bin.Terms
-	if terms.Undo > 0 {
-		inBin = keeper.TermsOf(p, signedop.Document{
-			Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n,
-		}, facts, spec.In)
-		inBin.BackupDemand = inBin.AtLeast(terms.Backup)
-	}
-	w, err := d.draftWait(ctx, by, spec, in, seen, inBin)
-	if err != nil {
-		return none(err)
-	}
-	plan, err := d.readPlan(ctx, spec, in, w)
-	if err != nil {
-		return none(refusedOrUnavailable(err))
-	}
-	digest, err := plan.Digest()
-	if err != nil {
-		return none(refused(reasonPlan, "", "%v. Give the service's token what it lacks", err))
-	}
-	if plan, err = fitPlan(plan); err != nil {
-		return none(err)
-	}
-	valid := maxValid
-	if w.drafted != nil {
-		if w.drafted.NodeAhead, err = d.keeper.PrepareWait(ctx, in.Target, w.marked); err != nil {
-			return none(refusedOrUnavailable(err))
-		}
-		if !w.atOnce {
-			valid = maxValidWaiting
-		}
-	}
-	valid = cmp.Or(spec.ValidFor, min(terms.MaxLifetime, valid))
-	from := d.cfg.Clock.Now().UTC().Add(w.wait).Truncate(time.Second) // round once: the wait may end at a fixed time
-	doc := signedop.Document{
-		Version: signedop.Version, Nonce: n, Audience: d.cfg.Identity.Site.Audience(),
-		Class: in.Class, Target: in.Target, Params: in.Params, Expect: signedop.ExpectSeen(in, seen, spec.Strict),
-		Role: terms.Role, RequestedBy: by.Requester(), NotBefore: from, ExpiresAt: from.Add(valid), Reason: spec.Reason,
-	}
-	doc.SetAside, doc.AtOnce = w.setAside, w.atOnce
-	if w.setAside == "" {
-		doc.Expect.Plan = digest.String()
-	} else {
-		doc.Expect = w.expect(doc.Expect, seen)
-	}
-	return draftRequest{doc, plan, w, seen, facts}, nil
 }
