@@ -137,75 +137,109 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if err != nil {
 		return nil, false, err
 	}
-	d.keeper.Heartbeat() // which has ended before this request
 	if by.HostUser != "" {
 		by.Owner = ownerOf(by.HostUser, p.Document().People)
 	}
-	if t := spec.Intent.Target; spec.Intent.About().Takes != class.TakesNothing && t.Owner() != 0 {
-		// The new order depends on whether the guest has changed, and must not be older than a keep that isn't on record yet.
-		for _, stream := range slices.Compact([]string{bin.GuestStream(t.Owner()), bin.StreamOf(t)}) {
-			if g, err := d.keeper.Load(ctx, stream); err == nil && g.State.Active() {
-				_ = d.keeper.Refresh(host.HandOn(ctx, nil), epoch, stream) // the engine checks all that again
-			}
-		}
-	}
+
+	d.keeper.Heartbeat() // so that the last outage ends before this request
+	d.refreshWaitsAtRisk(ctx, epoch, spec.Intent)
+
 	r, err := d.draft(ctx, p, n, by, spec)
 	if err != nil {
 		return nil, false, err
 	}
-	if i := r.plan.Obstacles.Index(op.FieldRootOnly, op.FieldStorageOff); i >= 0 { // no approval or shutdown cures these
-		return nil, false, refused(reasonNotNow, "", "%s", r.plan.Obstacles[i].Text)
-	}
 	r.doc.After = spec.after
-	if spec.after != "" {
-		if err := d.checkPendingChanges(ctx, r.doc); err != nil {
-			return nil, false, err
-		}
-		r.doc.Expect.Status = "" // a strict request would expect the guest to be running after its shutdown
-		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldStatus)
-	}
-	if r.doc.SetAside != "" {
-		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldProtection) // an earlier request has put it into the recycle bin
+	if err := d.reviewObstacles(ctx, &r); err != nil {
+		return nil, false, err
 	}
 	payload, err := encodeDocument(r.doc)
 	if err != nil {
 		return nil, false, err
 	}
+
 	if r.wait.wait > 0 {
 		if err := d.reserveWaiting(n, by, d.cfg.Clock.Now()); err != nil {
 			return nil, false, err
 		}
 	}
-	// Reading the host took time.
-	if now, err := d.acceptingEpoch(); err != nil || now != epoch {
-		return nil, false, unavailable("another instance leads by now, or launching is stopped; nothing was asked for")
+	head, err := d.confirmedHeader(ctx, epoch, spec, r.doc)
+	if err != nil {
+		return nil, false, err
 	}
-	head := d.header(History{}, n, epoch)
-	if spec.In > 0 || r.doc.SetAside != "" {
-		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
-		// until then.
-		if err := d.cfg.Engine.CheckClock(host.WithLook(ctx, spec.look.OrNew(head.At))); err != nil {
-			return nil, false, unavailable("can't confirm the time: %v; nothing was asked for", err)
-		}
-	}
+
 	if spec.Cover != nil { // last, because a use stays counted
 		if err := d.cover(ctx, p, spec.Cover, &r); err != nil {
 			return nil, false, err
 		}
 		if r.doc.StandingOrder == "" { // people will sign it, so they need the whole plan
-			spec.Cover, spec.Reason = nil, r.doc.Reason
+			spec.Cover = nil
+			spec.Reason = r.doc.Reason
 			return d.buildRequest(ctx, epoch, n, by, spec)
 		}
 		if payload, err = encodeDocument(r.doc); err != nil {
 			return nil, false, err
 		}
 	}
+
 	alreadyStopped := r.doc.Expect.Status == "stopped" && r.doc.Intent().About().Requires(class.Running)
 	return &Made{
 		Header: head, AskedBy: by.Name, RequestedBy: r.doc.RequestedBy,
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: r.plan, PolicySerial: p.Serial(),
 		ByAgent: by.Agent, Call: spec.Call, draft: r.wait.drafted,
 	}, alreadyStopped, nil
+}
+
+// refreshWaitsAtRisk compares the waits from which an op would take data with the host. The new order depends on whether the guest
+// has changed, and must not be older than a keep that isn't on record yet.
+func (d *Desk) refreshWaitsAtRisk(ctx context.Context, epoch uint64, in op.Intent) {
+	owner := in.Target.Owner()
+	if in.About().Takes == class.TakesNothing || owner == 0 {
+		return
+	}
+
+	for _, stream := range slices.Compact([]string{bin.GuestStream(owner), bin.StreamOf(in.Target)}) {
+		if g, err := d.keeper.Load(ctx, stream); err == nil && g.State.Active() {
+			_ = d.keeper.Refresh(host.HandOn(ctx, nil), epoch, stream) // the engine checks all that again
+		}
+	}
+}
+
+// reviewObstacles refuses a draft whose obstacles will stay, and drops those that will be gone when its op runs.
+func (d *Desk) reviewObstacles(ctx context.Context, r *draftRequest) error {
+	if i := r.plan.Obstacles.Index(op.FieldRootOnly, op.FieldStorageOff); i >= 0 { // no approval or shutdown cures these
+		return refused(reasonNotNow, "", "%s", r.plan.Obstacles[i].Text)
+	}
+
+	if r.doc.After != "" {
+		if err := d.checkPendingChanges(ctx, r.doc); err != nil {
+			return err
+		}
+		r.doc.Expect.Status = "" // a strict request would expect the guest to be running after its shutdown
+		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldStatus)
+	}
+
+	if r.doc.SetAside != "" {
+		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldProtection) // an earlier request has put it into the recycle bin
+	}
+	return nil
+}
+
+// confirmedHeader returns the header of a request's first event. It confirms the epoch, and also the time if the guest will wait.
+func (d *Desk) confirmedHeader(ctx context.Context, epoch uint64, spec Spec, doc signedop.Document) (Header, error) {
+	// Reading the host took time.
+	if now, err := d.acceptingEpoch(); err != nil || now != epoch {
+		return Header{}, unavailable("another instance leads by now, or launching is stopped; nothing was asked for")
+	}
+
+	head := d.header(History{}, doc.Nonce, epoch)
+	if spec.In > 0 || doc.SetAside != "" {
+		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
+		// until then.
+		if err := d.cfg.Engine.CheckClock(host.WithLook(ctx, spec.look.OrNew(head.At))); err != nil {
+			return Header{}, unavailable("can't confirm the time: %v; nothing was asked for", err)
+		}
+	}
+	return head, nil
 }
 
 // encodeDocument returns the payload of a request, or refuses a document that can't be signed.
