@@ -47,6 +47,17 @@ func (s *sweep) run(ctx context.Context) {
 	}
 }
 
+// danger returns an error if an op is taking the guest's data, or if the sweep may have missed an order that can run again.
+func (s *sweep) danger() error {
+	if no, isRefused := errors.AsType[*RefusedError](s.failed); isRefused && no.Reason == reasonRunning {
+		return s.failed
+	}
+	return s.unlisted
+}
+
+// foundNothing reports whether the sweep has neither declined an order nor failed to.
+func (s *sweep) foundNothing() bool { return s.declined.Nonce == "" && s.failed == nil }
+
 // declineOpen declines the gateway's open calls, the ops in flight and the open requests.
 func (s *sweep) declineOpen(ctx context.Context) {
 	nonces := s.listUnfinished(ctx)
