@@ -323,7 +323,7 @@ func (p *Policy) coverStanding(now time.Time, site Site, a *Authenticated, facts
 	}
 
 	order := a.standing.Order.Unverified()
-	granted, why := p.roles[order.Role].grants(doc.Class, doc.Target, facts, under(order))
+	granted, why := p.roles[order.Role].grants(doc.Class, doc.Target, facts, orderedUnder(order))
 	if granted == "" {
 		return p.refuse(OutOfScope, why)
 	}

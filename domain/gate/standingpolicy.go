@@ -29,29 +29,62 @@ func (p *Policy) LapseOf(now time.Time, site Site, u *signedop.Unproven[signedop
 	order := u.Unverified()
 	_, outcomes := u.Verify(p.trustedKeys())
 
-	var rejected, works []string
+	if lapse := p.presentLapse(now, site, order, outcomes); lapse != nil {
+		return lapse
+	}
+	return p.futureLapse(now, site, order, outcomes)
+}
+
+// presentLapse returns why the policy already rejects a class of an order; nil if it accepts them all.
+func (p *Policy) presentLapse(now time.Time, site Site, order signedop.StandingOrder, outcomes []signedop.Outcome) *Lapse {
+	var rejections, allowed []string
 	for _, c := range order.Classes {
 		switch a := p.accept(now, order.NotBefore, site, termsOfStandingOrder(order, c), outcomes); {
 		case !a.Accepted():
-			rejected = append(rejected, a.Detail)
+			rejections = append(rejections, a.Detail)
 		case len(p.rulesFor(order, c)) == 0:
-			rejected = append(rejected, fmt.Sprintf("on: no rule of role %s allows %s on any of the order's targets", order.Role, c))
+			rejections = append(rejections, fmt.Sprintf("on: no rule of role %s allows %s on any of the order's targets", order.Role, c))
 		default:
-			works = append(works, string(c))
+			allowed = append(allowed, string(c))
 		}
 	}
-	if len(rejected) > 0 {
-		return &Lapse{Why: rejected[0], Restored: order.Audience != site.Audience(), StillAllows: strings.Join(works, " and ")}
+
+	if len(rejections) == 0 {
+		return nil
 	}
+	return &Lapse{Why: rejections[0], Restored: order.Audience != site.Audience(), StillAllows: strings.Join(allowed, " and ")}
+}
+
+// rulesFor returns the rules that may grant a class to an order that the policy accepts.
+func (p *Policy) rulesFor(order signedop.StandingOrder, c op.Class) (rules []scope) {
+	recorded := RecordedOrder{Terms: order}
+	named := recorded.targets(region.Set{}).region(c)
+
+	for _, rule := range p.roles[order.Role].rules {
+		if !rule.admits(orderedUnder(order)) || !slices.Contains(rule.classes, c) {
+			continue
+		}
+
+		granted := targets{scope: rule}.region(c)
+		if !region.And(named, granted).IsEmpty() {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}
+
+// futureLapse returns when the end of a key leaves an order with too few signatures; nil if that never happens.
+func (p *Policy) futureLapse(now time.Time, site Site, order signedop.StandingOrder, outcomes []signedop.Outcome) *Lapse {
+	var keyEnds []time.Time
+	for _, o := range outcomes {
+		key := p.keys[o.KeyID]
+		keyEnds = append(keyEnds, key.notAfter, key.revokedAt)
+	}
+	keyEnds = slices.DeleteFunc(keyEnds, now.After)
+	slices.SortFunc(keyEnds, time.Time.Compare)
 
 	terms := termsOfStandingOrder(order, order.Classes...)
-	var ends []time.Time
-	for _, o := range outcomes {
-		ends = append(ends, p.keys[o.KeyID].notAfter, p.keys[o.KeyID].revokedAt)
-	}
-	slices.SortFunc(ends, time.Time.Compare)
-
-	for _, end := range slices.DeleteFunc(ends, now.After) {
+	for _, end := range keyEnds {
 		if !p.accept(end, order.NotBefore, site, terms, outcomes).Accepted() {
 			return &Lapse{At: end, Why: "a key that signed it is only valid until then"}
 		}
@@ -70,14 +103,6 @@ func (l *Lapse) Explanation() string {
 // HasHappened reports whether the policy rejects the order already. l may be nil.
 func (l *Lapse) HasHappened() bool { return l != nil && l.At.IsZero() }
 
-// rulesFor returns the rules that may grant a class to an order that the policy accepts.
-func (p *Policy) rulesFor(order signedop.StandingOrder, c op.Class) []scope {
-	named := (&RecordedOrder{Terms: order}).targets(region.Set{}).region(c)
-	return slices.DeleteFunc(slices.Clone(p.roles[order.Role].rules), func(s scope) bool {
-		return !s.admits(under(order)) || !slices.Contains(s.classes, c) || region.And(named, targets{scope: s}.region(c)).IsEmpty()
-	})
-}
-
 // A StandingChange is what a change of the policy does to a standing order.
 type StandingChange struct {
 	Ends bool // otherwise its client gains a power
@@ -87,23 +112,39 @@ type StandingChange struct {
 // ChangeOfStandingOrder compares a standing order under two policies. It returns nil unless the new policy ends the order, or
 // lets it allow more.
 func ChangeOfStandingOrder(now time.Time, before, after *Policy, u *signedop.Unproven[signedop.StandingOrder]) *StandingChange {
-	order := u.Unverified()
-	site := SiteOf(order.Audience)
-	was, is := before.LapseOf(now, site, u), after.LapseOf(now, site, u)
-	under := func(p *Policy) Powers {
-		return Situation{Policy: p, Site: site, Orders: []RecordedOrder{{Terms: order, Signed: u}}, Now: now}.powersOfOrders()
+	site := SiteOf(u.Unverified().Audience)
+	oldLapse := before.LapseOf(now, site, u)
+	newLapse := after.LapseOf(now, site, u)
+
+	gained := after.powersGivenBy(now, site, u).beyond(before.powersGivenBy(now, site, u))
+	if gains := gained.inOneSentence(now); gains != "" {
+		hadEnded := oldLapse.HasHappened() && oldLapse.StillAllows == ""
+		if hadEnded {
+			gains = "it had ended, and now " + gains
+		}
+		return &StandingChange{What: gains}
 	}
-	var gains []string
-	for _, s := range under(after).beyond(under(before)).Statements(now) {
-		gains = append(gains, strings.TrimSuffix(s.Sentence, "."))
+
+	if !newLapse.HasHappened() {
+		return nil
 	}
-	switch what := strings.Join(gains, "; "); {
-	case what != "" && was.HasHappened() && was.StillAllows == "":
-		return &StandingChange{What: "it had ended, and now " + what}
-	case what != "":
-		return &StandingChange{What: what}
-	case is.HasHappened() && (!was.HasHappened() || was.StillAllows != is.StillAllows):
-		return &StandingChange{Ends: true, What: is.Explanation()}
+	if oldLapse.HasHappened() && oldLapse.StillAllows == newLapse.StillAllows {
+		return nil // the same classes had ended before
 	}
-	return nil
+	return &StandingChange{Ends: true, What: newLapse.Explanation()}
+}
+
+// powersGivenBy returns what one standing order lets its client do under the policy.
+func (p *Policy) powersGivenBy(now time.Time, site Site, u *signedop.Unproven[signedop.StandingOrder]) Powers {
+	order := RecordedOrder{Terms: u.Unverified(), Signed: u}
+	return Situation{Policy: p, Site: site, Orders: []RecordedOrder{order}, Now: now}.powersOfOrders()
+}
+
+// inOneSentence joins the statements of the powers, without a full stop.
+func (all Powers) inOneSentence(now time.Time) string {
+	var clauses []string
+	for _, s := range all.Statements(now) {
+		clauses = append(clauses, strings.TrimSuffix(s.Sentence, "."))
+	}
+	return strings.Join(clauses, "; ")
 }

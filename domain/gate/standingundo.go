@@ -14,8 +14,8 @@ import (
 // Under a standing order with undo, a removal is counted at once, and its guest is destroyed on its day. The order's dates and
 // limits apply to the count. Its keys, its role, a void and a freeze apply to the destroy as well.
 
-// under returns how the ops of a standing order are ordered.
-func under(order signedop.StandingOrder) orderedBy {
+// orderedUnder returns how the ops of a standing order are ordered.
+func orderedUnder(order signedop.StandingOrder) orderedBy {
 	return orderedBy{standing: true, undo: order.UndoTime()}
 }
 

@@ -53,7 +53,7 @@ func termsOfStandingOrder(s signedop.StandingOrder, classes ...op.Class) terms {
 		notBefore: s.NotBefore, expiresAt: s.ExpiresAt, standing: true,
 		mayNot: func(r *role) op.Obstacle {
 			for _, c := range classes {
-				if !r.allowsStanding(c, under(s)) {
+				if !r.allowsStanding(c, orderedUnder(s)) {
 					return op.Because(r.whyNoStanding(c, s))
 				}
 			}
