@@ -124,10 +124,10 @@ type Entry struct {
 	// NeedsHost leaves the entry out while the host doesn't answer or has no quorum, because that explains it.
 	NeedsHost bool
 
-	unread       bool     // it stands for a source that has failed
+	unread       bool     // the entry stands for a source that has failed
 	orders       []string // the nonces of an overdue entry
 	damagedGuest int      // the VMID whose damage it reports
-	onlyExplains bool     // it is no problem by itself
+	onlyExplains bool     // the entry isn't a problem by itself
 }
 
 // A Source finds the entries about one topic.

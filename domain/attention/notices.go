@@ -2,7 +2,7 @@ package attention
 
 import "time"
 
-// A Delivery is how the notices of one recipient fare.
+// A Delivery is the delivery status of one recipient's notices.
 type Delivery struct {
 	Recipient string
 	// WaitingSince is when the recipient became unreachable; zero if no notice waits.

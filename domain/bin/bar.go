@@ -47,9 +47,9 @@ func (k Keep) Refusal(doc signedop.Document) string {
 	return kept + ", and this was ordered before that: if you still want it, order it again"
 }
 
-// KeepPending reports whether people have kept a guest, which its stream doesn't say yet. The desk can take a day to notice that
-// they have removed its protection, and no order may use the gap. Wanted says that there is another sign: the guest was started,
-// or its order voided. For a volume, seen is its owner.
+// KeepPending reports whether people have kept a guest, although its stream doesn't show the keep yet. The desk can take a day to
+// notice that they have removed the guest's protection, and no order may use that gap. The caller sets wanted if there is another
+// sign of a keep: the guest was started, or its order was voided. For a volume, seen is the volume's owner.
 func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
 	if !g.Holds(seen) {
 		return false

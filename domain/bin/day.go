@@ -12,7 +12,7 @@ import (
 // An outage pauses this notice period, but doesn't reset it. Otherwise a machine that is off every night would never destroy
 // anything.
 
-// maxNotice is that time, unless the whole wait is shorter.
+// maxNotice is the length of the notice period, unless the whole wait is shorter.
 const maxNotice = 24 * time.Hour
 
 // An Outage is a time during which people may have been unable to keep guests.
@@ -33,7 +33,7 @@ func (g Guest) noticePeriod() time.Duration {
 }
 
 // approvedLate reports whether an approval leaves people too little time. Outside the recycle bin, the requester has chosen the
-// hour, so it stays as long as it lies ahead.
+// hour, so an approval is only late if that hour has passed.
 func (g Guest) approvedLate(at time.Time) bool {
 	if g.Order.SetAside == "" {
 		return at.After(g.Day)
@@ -96,8 +96,8 @@ func (g *Guest) followMove(e *DayMoved) error {
 	return g.moveDay(e.Day, e.Terms)
 }
 
-// Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if it starts
-// again.
+// Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if the period
+// starts over.
 func (g Guest) Continues(seen op.Observed) (since time.Time, ok bool) {
 	if g.Began == nil || g.Restart || !g.Began.Fingerprint.matches(seen) {
 		return time.Time{}, false

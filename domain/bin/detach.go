@@ -68,7 +68,7 @@ func (g Guest) BeginDetach(by string, plan host.DetachPlan) *DetachBegan {
 	return e
 }
 
-// endDetach protects the guest again, and records what the detach has made of it.
+// endDetach protects the guest again, and records how the detach has changed the guest.
 func (g Guest) endDetach(l Look, now time.Time) Step {
 	began, seen := g.Detaching, l.Guest
 	switch {
@@ -85,7 +85,7 @@ func (g Guest) endDetach(l Look, now time.Time) Step {
 	switch {
 	case lacksProtection && l.Failure == "":
 		return Step{Do: Reprotect}
-	case lacksProtection && now.Sub(began.At) < checkEvery: // after that, it is kept
+	case lacksProtection && now.Sub(began.At) < checkEvery: // after that time, the guest is kept
 		why := "its protection was lifted to detach a volume, and can't be set again yet: " + l.Failure
 		return Step{Do: Hold, Why: why, At: now.Add(time.Minute)}
 	case liftMayArrive:

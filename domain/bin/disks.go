@@ -27,7 +27,7 @@ const (
 // DisksListed records how the storages list the disks of a guest that waits. Only the newest one counts.
 type DisksListed struct {
 	VMID int `json:"vmid"`
-	// Since is Began.Since. A new order whose days go on keeps the record.
+	// Since is Began.Since. A new order that continues the waiting period keeps the record.
 	Since time.Time    `json:"since"`
 	Disks []ListedDisk `json:"disks"`
 	At    time.Time    `json:"at"` // UTC

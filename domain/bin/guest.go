@@ -40,7 +40,7 @@ func IsVolumeStream(name string) bool {
 	return m != nil && m[1] != ""
 }
 
-// A Guest is the folded stream of a guest. Copies never change. All but Keeps describes its newest wait.
+// A Guest is the folded stream of a guest. Copies never change. All fields except Keeps describe the guest's newest wait.
 type Guest struct {
 	Stream string `json:"stream"`
 	State  State  `json:"state"`
@@ -69,7 +69,7 @@ type Guest struct {
 
 	Began *Began `json:"began,omitzero"` // while it is entering, that of an earlier order
 	Check Check  `json:"check,omitzero"` // the newest
-	// Restart: it has changed, or may have been used, so a new order starts its days again.
+	// Restart means that the guest has changed or may have been used, so a new order restarts the waiting period.
 	Restart   bool      `json:"restart,omitzero"`
 	MarkedAt  time.Time `json:"marked_at,omitzero"`
 	Autostart bool      `json:"autostart,omitzero"` // before it was marked

@@ -69,7 +69,7 @@ func (g Guest) removalOf(l Look) (removal, bool) {
 	sameConfig := seen.Config.Matches(was.Config)
 	ownsMarks := markedOnRecord && (keptByPerson || sameConfig)
 
-	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any protection is theirs now
+	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any present protection was set by people
 	peopleMayRelyOnIt := lostLine && !keptByPerson
 	getsAutostart := (g.Autostart || l.Autostart) && !l.barsAutostart()
 	r := removal{leaveProtected: peopleUnprotected || peopleMayRelyOnIt, autostart: getsAutostart && !seen.Config.Autostart}

@@ -44,7 +44,8 @@ type Look struct {
 	Successors []op.Successor
 	// Missing is what the storages have lost of such a guest. It is only read if the guest had autostart.
 	Missing []string
-	// LiftAnswered: the host has answered the write that lifts the protection for a detach, so that write can't arrive later.
+	// LiftAnswered means that the host has answered the write that lifts the protection for a detach, so that write can't arrive
+	// later.
 	LiftAnswered bool
 	// Failure is why the op that marks or unmarks the guest, or protects its backup, has just failed.
 	Failure string
@@ -65,11 +66,13 @@ type Seen struct {
 	Started string
 	// DiskChange is a change that only the storages or their tasks show.
 	DiskChange string
-	// UsersAhead means that all other users of its disks were in the recycle bin when it was requested. Its plan omits those.
+	// UsersAhead means that all other users of the guest's disks were already in the recycle bin at the time of the request. The
+	// request's plan omits those users.
 	UsersAhead bool
 	// UserKept means that one of the other users of its disks was kept.
 	UserKept bool
-	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
+	// HistoryLost is why the host can't show whether the guest was started or replaced. If Gap is set, the host can only show the
+	// time since the newest order.
 	HistoryLost string
 	Gap         bool
 	// NodeOff is why the host can't show that yet.

@@ -289,7 +289,7 @@ type Step struct {
 	Do     Action
 	Event  Event // without its header
 	Params op.Params
-	Why    string // the guest isn't moving on, for people
+	Why    string // tells people why the guest isn't advancing
 	At     time.Time
 	// Routine reads aren't urgent, so the keeper spreads them over the day.
 	Routine bool

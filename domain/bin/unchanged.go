@@ -13,7 +13,7 @@ import (
 
 // writ doesn't list signs of use. It records how a guest is when its wait begins, and any difference strands the guest.
 
-// A Fingerprint is how a guest was. That of a missing guest is empty.
+// A Fingerprint records a guest's configuration at one time. A missing guest has an empty fingerprint.
 type Fingerprint struct {
 	Config     string `json:"config,omitempty"` // see op.ConfigSeen
 	Protection bool   `json:"protection,omitzero"`
@@ -197,7 +197,7 @@ func (d Disk) changeIn(listed *op.DisksSeen) string {
 	return ""
 }
 
-// ChangedSinceRequest is Changed before the wait has begun. Less is known then.
+// ChangedSinceRequest is like Changed, but for a guest whose wait hasn't begun. Less is known about the guest at that point.
 func (g Guest) ChangedSinceRequest(seen op.Observed) string {
 	o := g.Order
 	switch {

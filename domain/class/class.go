@@ -24,20 +24,22 @@ type Description struct {
 	// for all other classes.
 	OrderedBy string
 
-	// CarriesCall: the op has no request of its own. It carries one of [Calls] in its parameters, exactly as people have signed it.
-	// That call determines its target, its words and the rights that it needs.
+	// CarriesCall means that the op has no request of its own. It carries one of [Calls] in its parameters, exactly as people
+	// have signed it. That call determines its target, its words and the rights that it needs.
 	CarriesCall bool
-	// SubmittedByCaller: the last approval doesn't submit the op. Its client does, by repeating the call at the gateway.
+	// SubmittedByCaller means that the last approval doesn't submit the op. Its client does, by repeating the call at the
+	// gateway.
 	SubmittedByCaller bool
-	// UsesCallersCredential: the request is sent as that client. writ can't revoke the credential, so there is no fence.
+	// UsesCallersCredential means that the request is sent as that client. writ can't revoke the credential, so there is no
+	// fence.
 	UsesCallersCredential bool
-	// Unverified: writ doesn't know the op's effect, and records the host's answer instead.
+	// Unverified means that writ doesn't know the op's effect, and records the host's answer instead.
 	Unverified bool
-	// GrantedByTopic: a policy grants the op by the [Topic] of its call, and not by guests or storages.
+	// GrantedByTopic means that a policy grants the op by the [Topic] of its call, and not by guests or storages.
 	GrantedByTopic bool
-	// NoStandingOrders: people approve each op.
+	// NoStandingOrders means that people approve each op.
 	NoStandingOrders bool
-	// MayPass: a policy's without_approval can let such calls pass the gateway.
+	// MayPass means that a policy's without_approval can let such calls pass the gateway.
 	MayPass bool
 
 	// Requests has the only request that an op sends, for each kind of target that the class acts on.
@@ -54,10 +56,10 @@ type Description struct {
 	Takes Loss
 	// Stops says how a running guest is stopped; empty if it continues.
 	Stops string
-	// KeepsRun: the op interrupts a guest, but its process goes on. So other requests for that run stay open.
+	// KeepsRun means that the op interrupts a guest, but its process goes on. So other requests for that run stay open.
 	KeepsRun bool
-	// ChangesConfig: the op changes the guest's configuration, or the host refuses it for protected guests.
-	// So it waits while a fence protects the guest.
+	// ChangesConfig means that the op changes the guest's configuration, or the host refuses it for protected guests. So it waits
+	// while a fence protects the guest.
 	ChangesConfig bool
 
 	// Rights are the privileges that the request requires.

@@ -65,7 +65,7 @@ type Call struct {
 	// allowed if the call is Open. Calls with the same method and path differ in a required value.
 	Must, May map[string]string
 	Open      bool
-	// Digest: the host accepts the digest of the configuration that the call changes.
+	// Digest means that the host accepts the digest of the configuration that the call changes.
 	Digest bool
 
 	// Title describes the call in lists. Headline and Losses are what signers read. Placeholders are {target}, and the names

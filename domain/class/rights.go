@@ -64,12 +64,12 @@ const (
 // A Look is a privilege without which the host hides something that the service reads.
 type Look struct {
 	Object, Privilege string
-	// Must: ops can't run without it. Otherwise some are refused or need people.
+	// Must means that ops can't run without the privilege. If Must is false, only some ops are refused or need people.
 	Must bool
 	Why  string
 	// Instead is a privilege that is sufficient, too. Optional.
 	Instead string
-	// ForPlans: only plans need it.
+	// ForPlans means that only plans need the privilege.
 	ForPlans bool
 }
 

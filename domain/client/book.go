@@ -44,8 +44,8 @@ type clientCache struct {
 // A conflict says why the guest under a number may not be the client's own.
 type conflict struct {
 	vmid int
-	// disguised: another guest may have got the identity of the client's own. Otherwise the host had answered that the
-	// number is taken.
+	// disguised means that another guest may have taken on the identity of the client's own guest. If it is false, the host had
+	// answered that the number is taken.
 	disguised bool
 }
 
@@ -214,7 +214,7 @@ func (b *Book) CatchUp(ctx context.Context) {
 	b.mu.Unlock()
 	for _, p := range caches {
 		brief, cancel := context.WithTimeout(ctx, cmp.Or(b.Patience, recordTimeout))
-		_ = b.recordSeen(brief, p, nil) // otherwise the next time
+		_ = b.recordSeen(brief, p, nil) // after an error, the next call tries again
 		cancel()
 	}
 }

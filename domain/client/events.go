@@ -82,7 +82,7 @@ type Ordered struct {
 	Intent op.Intent `json:"intent"`
 	// Guest is the guest that was meant and found; nil if the order is about no guest.
 	Guest *Guest `json:"guest,omitempty"`
-	// Needless: nothing had to be done, for example because the guest to stop was not running. No op follows.
+	// Needless means that nothing had to be done, for example because the guest to stop was not running. No op follows.
 	Needless bool `json:"needless,omitzero"`
 }
 

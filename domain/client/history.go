@@ -33,12 +33,13 @@ type History struct {
 type vmidHistory struct {
 	sightings []sighting // oldest first
 	taken     time.Time  // when the client was told that the number is taken; zero: not since it made a guest there
-	// disguised is when the client gave another guest there a new identity; zero as above.
+	// disguised is when the client gave a new identity to another guest with this VMID. It is zero if that hasn't happened since
+	// the client made a guest there.
 	disguised time.Time
 	// begun is when the client last began to make a guest there. previousBegun is when its previous use of the number had
 	// begun; zero: none.
 	begun, previousBegun time.Time
-	// creating: that guest isn't there yet.
+	// creating means that the guest which the client began to make doesn't exist yet.
 	creating bool
 }
 

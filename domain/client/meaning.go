@@ -18,7 +18,7 @@ type Meaning struct {
 	// Shown is when the client was first shown a guest like this one, which it didn't make; zero with other verdicts
 	// than Means.
 	Shown time.Time
-	// Unseen: the client was never shown a guest there.
+	// Unseen means that the client was never shown a guest with this VMID.
 	Unseen bool
 }
 

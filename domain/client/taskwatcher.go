@@ -47,9 +47,9 @@ type watchedTask struct {
 	upid   string // of the host's task; empty if there is none
 	// record gets the guest after the task, or the error of reading it.
 	record func(ctx context.Context, seen op.Observed, err error) error
-	// existed: the guest is older than the task, which may have changed it even if it failed.
+	// existed means that the guest is older than the task, which may have changed it even if it failed.
 	existed bool
-	// live: the guest runs before the task has ended.
+	// live means that the guest runs before the task has ended.
 	live    bool
 	pollNow chan struct{} // requests an immediate poll
 	done    chan struct{} // closed when the guest is on record, or was not made
@@ -227,7 +227,7 @@ func (m *TaskWatcher) poll(ctx context.Context, g *watchedTask) error {
 	}
 }
 
-// record reads the guest and records it. Working is when its task was last seen running.
+// record reads the guest and records it. The parameter working is when the guest's task was last seen running.
 func (m *TaskWatcher) record(ctx context.Context, g *watchedTask, working time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, guestRecordTimeout)
 	defer cancel()

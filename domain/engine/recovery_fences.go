@@ -17,7 +17,7 @@ type standingFence struct {
 	since        time.Time // when this process learned of it, in this term
 	protection   *op.Protection
 	retryAt      time.Time
-	why          op.Obstacle // the last try to lift it failed
+	why          op.Obstacle // why the last try to lift the fence failed
 }
 
 // noteFenceLocked is called with the lock held.

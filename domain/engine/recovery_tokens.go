@@ -179,7 +179,7 @@ func (s *tokenSweep) run() error {
 	if !s.needsRetire || newest == "" || !s.mayRemove() {
 		return nil
 	}
-	// It stays for good, but void.
+	// The newest credential stays on the host for good, but is voided.
 	if err := r.cfg.RollbackDetection.Register.Retire(ctx, newest); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func AcceptStandingOrder(now time.Time, p *Policy, site Site, u *signedop.Unprov
 		return refuseSigned(p, Malformed, err.Error())
 	}
 	if p != nil && order.SignedAt.After(now.Add(p.skew)) {
-		// It would lift keeps that its signers can't have known.
+		// The order would lift keeps that its signers can't have known about.
 		return refuseSigned(p, NotYetValid, fmt.Sprintf(
 			"signed_at: %s is in the future, now it is %s: correct the signer's clock, and sign it again",
 			stamp(order.SignedAt), stamp(now)))

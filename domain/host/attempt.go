@@ -20,7 +20,7 @@ type Attempt struct {
 	Earlier []int
 	// ExpiresAt is when the signed document expires, or earlier. Nothing is launched from then on.
 	ExpiresAt time.Time
-	// Planned: a plan is expected, so Observe also returns what the op would remove (op.Observed.Plan).
+	// Planned means that a plan is expected, so Observe also returns what the op would remove (op.Observed.Plan).
 	Planned bool
 	// SignedPlan is the digest of that plan. Observe returns it if only a migration has corrected the sizes of disks, or
 	// if a backup server lists the same backup with another size.
@@ -59,9 +59,9 @@ func OrderedAt(doc signedop.Document) time.Time {
 type TaskSearch struct {
 	// UPIDs are the tasks that this attempt's request can have started.
 	UPIDs []string
-	// Exact: the attempt had its own credential, so the tasks are certainly its own.
+	// Exact means that the attempt had its own credential, so the tasks are certainly its own.
 	Exact bool
-	// Complete: every node that can have run the request has answered, and its history reaches back beyond the
+	// Complete means that every node that can have run the request has answered, and its history reaches back beyond the
 	// announcement. Otherwise, finding no task proves nothing.
 	Complete bool
 	// Reasons tell people what was read and what is missing.
@@ -70,10 +70,10 @@ type TaskSearch struct {
 
 // A Fence is the result of Executor.Fence.
 type Fence struct {
-	// Confirmed: no request of this attempt can take effect any more, unless the host already has a task for
-	// it. Every part of the fence was read back from the host.
+	// Confirmed means that no request of this attempt can take effect any more, unless the host already has a task for it. Every
+	// part of the fence was read back from the host.
 	Confirmed bool
-	// Gone: there is no guest of the announced identity.
+	// Gone means that there is no guest of the announced identity.
 	Gone bool
 	// Digest identifies the guest's configuration behind the fence, if there is one.
 	Digest string

@@ -15,7 +15,7 @@ type Detacher interface {
 	SetProtection(ctx context.Context, seen op.Observed, on bool) error
 }
 
-// A DetachPlan is a guest, and what a call that detaches drives will make of it.
+// A DetachPlan describes a guest, and how a call that detaches drives will change it.
 type DetachPlan struct {
 	Seen op.Observed
 	// Volumes are what the drives hold. It is empty unless each of them holds a disk of another VMID.

@@ -68,17 +68,17 @@ type Finding struct {
 	Evidence op.Evidence
 	// Residue are volumes that are left although the target is gone.
 	Residue []string
-	// IdentityUnproven: only the time when the task began shows that it acted on the announced target.
+	// IdentityUnproven means that only the time when the task began shows that it acted on the announced target.
 	IdentityUnproven bool
 	// Looked is when the target was last read before the request was sent, by the node's clock, if that is
 	// known to be later than the announcement says.
 	Looked time.Time
-	// Transient: the target is being changed right now, so another probe soon may decide.
+	// Transient means that the target is being changed right now, so another probe soon may decide.
 	Transient bool
-	// NeverStarted: the host lists a task that it could not start.
+	// NeverStarted means that the host lists a task that it could not start.
 	NeverStarted bool
-	// MayStillAct: something that the ended task began may still be running, such as a child of a killed
-	// worker. No other op gets the target until that is ruled out.
+	// MayStillAct means that something that the ended task began may still be running, such as a child of a killed worker. No
+	// other op gets the target until that is ruled out.
 	MayStillAct bool
 }
 

@@ -30,8 +30,8 @@ func (d *Delays) NoticeWaits(recipient string, since time.Time) {
 	d.since[recipient] = since
 }
 
-// Deliveries returns how the notices of each recipient and collector fare. The ledger says whether a recipient has lost its
-// newest notice, so a restart doesn't hide that.
+// Deliveries returns the delivery status of each recipient and collector. The ledger says whether a recipient has lost its newest
+// notice, so a restart doesn't hide that.
 func (s *Sender) Deliveries(ctx context.Context, delays *Delays) (all []attention.Delivery, _ error) {
 	delays.mu.Lock()
 	since := maps.Clone(delays.since)

@@ -27,7 +27,7 @@ const (
 	OpFailed        Kind = "op.failed"        // a signed op has failed, perhaps after a part of its effect
 	GuestRecycled   Kind = "guest.recycled"   // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
 	GuestKept       Kind = "guest.kept"       // for programs, and for recipients that name this kind
-	RequestDeclined Kind = "request.declined" // the same
+	RequestDeclined Kind = "request.declined" // for programs, and for recipients that name this kind
 	OpUnresolved    Kind = "op.unresolved"    // people have to find out how an op ended
 	Alarm           Kind = "alarm"            // something needs attention, such as a destroy without an op
 	AlarmCleared    Kind = "alarm.cleared"    // the cause of an alarm is gone; only for recipients of that alarm
@@ -70,15 +70,15 @@ type Notice struct {
 	alsoFor Kind
 	// repeats is the id of a notice that says the same. People who got that one don't get this one.
 	repeats string
-	// failedBefore: the previous attempt of its op failed in the same way, so only programs get it.
+	// failedBefore means that the op's previous attempt failed in the same way, so only programs get the notice.
 	failedBefore bool
 	// answers is the id of a notice that left the outcome open. People who got that one always get this one.
 	answers string
-	// isOld: its title begins with the time of its event.
+	// isOld means that the notice's title begins with the time of its event.
 	isOld bool
-	// ofWait: it describes the present state of a waiting guest, so it is wrong once the guest has left.
+	// ofWait means that the notice describes the present state of a waiting guest, so it is wrong once the guest has left.
 	ofWait bool
-	// isPast: people can't approve its request any more.
+	// isPast means that people can no longer approve the notice's request.
 	isPast bool
 	// cause is the text of a failed op without the advice to order it again.
 	cause string
@@ -121,7 +121,7 @@ type Recipient struct {
 	// People are its readers; empty: everybody. It gets a notice that asks people to act only
 	// if one of its readers can.
 	People []string
-	// Program: it gets each notice of a batch, at once.
+	// Program means that the recipient gets each notice of a batch, without delay.
 	Program bool
 	// Simulated marks each notice, so that its reader doesn't fear for a real guest.
 	Simulated bool

@@ -98,7 +98,7 @@ func NewSender(cfg Config) *Sender {
 // Run sends notices until ctx ends. Only the leader should call it: two senders may send a
 // notice twice.
 func (s *Sender) Run(ctx context.Context) {
-	// The recipients that they follow don't move on before these are on record.
+	// Record the position of each recipient that follows another one, before that other recipient moves on.
 	for _, r := range s.cfg.Recipients {
 		for r.Follows != "" && newDelivery(s.cfg, r).resume(ctx) != nil && s.cfg.Clock.Wait(ctx, firstPause) == nil {
 		}

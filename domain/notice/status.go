@@ -32,7 +32,7 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 	switch {
 	case n.ofWait && (s.GuestKept() || s.ReplacedBy != ""):
 		return n, false
-	case n.Kind == OpUnresolved && s.Phase != request.PhaseRunning: // the op's end has overtaken it, so no answer would follow
+	case n.Kind == OpUnresolved && s.Phase != request.PhaseRunning: // the op has already ended, so no answer would follow
 		return n, false
 	case n.Kind == OpFailed && !s.IsOver():
 		n.Title += " yet"

@@ -61,9 +61,9 @@ type ListedVolume struct {
 	// Expected is the size that the volume must have: the one in the guest's configuration. Missing if that
 	// states none, or a fixed one.
 	Expected int64 `json:"expected_size,omitzero"` // bytes
-	// StableCTime: only a new volume has another CTime. Elsewhere, ordinary work changes it. Never recorded.
+	// StableCTime means that only a new volume has another CTime. Elsewhere, ordinary work changes it. Never recorded.
 	StableCTime bool `json:"-"`
-	// Shared: all nodes list the same volume, so a migration doesn't copy it. Never recorded.
+	// Shared means that all nodes list the same volume, so a migration doesn't copy it. Never recorded.
 	Shared bool `json:"-"`
 }
 

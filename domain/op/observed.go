@@ -44,7 +44,7 @@ type Observed struct {
 	// HAState is the state that people have requested of HA, such as "stopped". Only set for a stopped guest that HA manages, and
 	// only recorded if the op depends on it.
 	HAState string `json:"ha_state,omitzero"`
-	// HAIgnored: the guest has an HA resource that HA ignores. Only set for a destroy, and never recorded.
+	// HAIgnored means that the guest has an HA resource that HA ignores. Only set for a destroy, and never recorded.
 	HAIgnored bool `json:"-"`
 	// Uptime is in seconds.
 	Uptime int64 `json:"uptime,omitzero"`
@@ -78,7 +78,7 @@ type Observed struct {
 	Pool     *PoolSeen     `json:"pool,omitempty"`
 	Disk     *DiskSeen     `json:"disk,omitempty"`
 
-	// RetentionFull: the host would refuse another backup of the guest, unless it lifts the retention. Never recorded.
+	// RetentionFull means that the host would refuse another backup of the guest, unless it lifts the retention. Never recorded.
 	RetentionFull bool `json:"-"`
 
 	// Old are the present values of what a host-call replaces, encoded like Params.Old.
@@ -118,11 +118,11 @@ type ConfigSeen struct {
 	Autostart            bool
 	// Drives has the sizes that the configuration states; nil if it wasn't read.
 	Drives DriveSizes
-	// StartedAtBoot: writ's line in the notes says that the guest had autostart before it went into the recycle bin.
+	// StartedAtBoot means that writ's line in the notes says that the guest had autostart before it went into the recycle bin.
 	StartedAtBoot bool
-	// NotesFull: the notes have no room for that line.
+	// NotesFull means that the notes have no room for that line.
 	NotesFull bool
-	// FenceLine: a fence has left its line in the notes, and a write can remove it.
+	// FenceLine means that a fence has left its line in the notes, and a write can remove it.
 	FenceLine bool
 	// Pending lists the options of a stopped virtual machine with changes that any write would apply. It is only read for
 	// classes that need it.
@@ -135,7 +135,7 @@ type ConfigSeen struct {
 	Tags []string
 	// StaticIPs lists the IP addresses that the configuration gives the guest.
 	StaticIPs []string
-	// ProtectionOff: the configuration has protection=0, which writ never writes to a guest in the recycle bin.
+	// ProtectionOff means that the configuration has protection=0, which writ never writes to a guest in the recycle bin.
 	ProtectionOff bool
 	// PendingUntilStop lists the options that a running guest's shutdown would change. It is read together with Pending.
 	PendingUntilStop []string
@@ -188,8 +188,8 @@ type VolumeSeen struct {
 	StoragesUnchecked []string `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
 	Recreated string `json:"-"`
-	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected: that guest has a
-	// protection other than the recycle bin's. Neither is recorded.
+	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected means that this guest
+	// has a protection other than the recycle bin's. Neither is recorded.
 	ListedBy       *Target `json:"-"`
 	OwnerProtected bool    `json:"-"`
 }

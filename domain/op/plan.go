@@ -57,7 +57,7 @@ type Plan struct {
 	Obstacles Obstacles `json:"obstacles,omitempty"`
 	// Unknown lists what could not be read, and is missing in the other lists.
 	Unknown []PlanGap `json:"unknown,omitempty"`
-	// RemovesProtection: the guest is protected, and is rolled back to a snapshot in which it isn't.
+	// RemovesProtection means that the guest is protected, and is rolled back to a snapshot in which it isn't.
 	RemovesProtection bool `json:"removes_protection,omitzero"`
 }
 

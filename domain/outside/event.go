@@ -43,11 +43,11 @@ type Destroyed struct {
 	UPID string `json:"upid,omitempty"`
 	// Time is when the task ended, by its node's clock. Without a task, it is when the guest was last listed.
 	Time time.Time `json:"time"`
-	// Replaced: a backup was restored over the guest.
+	// Replaced means that a backup was restored over the guest.
 	Replaced bool `json:"replaced,omitzero"`
 	// Failed is how the task ended unless it succeeded. Then only a part may be gone.
 	Failed string `json:"failed,omitempty"`
-	// Expected: the configuration names the user, or setup has removed its own guest. So there is no alarm.
+	// Expected means that the configuration names the user, or setup has removed its own guest. So there is no alarm.
 	Expected bool `json:"expected,omitzero"`
 }
 

@@ -52,7 +52,8 @@ type Tasks struct {
 	List []Task // those that destroyed or moved something, oldest first
 	Read int    // how many there were in all
 	Last Mark   // the newest
-	// Forgot: the node has forgotten some, and only lists those that ended after From. From is zero if it lists none.
+	// Forgot means that the node has forgotten some tasks, and only lists those that ended after From. From is zero if it lists
+	// none.
 	Forgot bool
 	From   time.Time
 }
@@ -99,7 +100,7 @@ type Watcher struct {
 	marks     map[string]Mark      // by node
 	guests    map[int]*listedGuest // by VMID
 	needsSave bool                 // the progress should be recorded
-	// Since that was done last:
+	// These fields cover the time since the progress was last recorded.
 	tasks   map[string]int // the number that was read, by node
 	reports int
 	missed  []Gap
@@ -175,8 +176,7 @@ func (w *Watcher) poll(ctx context.Context) error {
 	// The guests come last: a guest that is missing here and was destroyed by a task above is already off the list.
 	failed = append(failed, unjudged, w.compareGuests(ctx))
 
-	// If some tasks were reported and others couldn't be, the next look needs the memory of the reports. It ends when the
-	// progress is recorded.
+	// If only some tasks could be reported, the next look must know which ones. Recording the progress would discard that list.
 	if w.needsSave && unjudged == nil {
 		failed = append(failed, w.save(ctx))
 	}

@@ -125,7 +125,7 @@ func (d *Desk) canStillRun(ctx context.Context, h History) error {
 	return nil
 }
 
-// advanceFor moves the guest of a request on, after a person has made or approved that. If a step fails, the request shows why,
+// advanceFor advances a request's guest after a person has made or approved the request. If a step fails, the request shows why,
 // and Reconcile tries again.
 func (d *Desk) advanceFor(ctx context.Context, epoch uint64, h History) {
 	n := h.Made.Nonce

@@ -84,7 +84,7 @@ type Config struct {
 	SaveAliveAt func(now time.Time)
 	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
 	MaxPause time.Duration
-	// Bin: this service has a recycle bin, which needs a service user.
+	// Bin means that this service has a recycle bin, which needs a service user.
 	Bin bool
 	// StandingOrders is only needed for removals under standing orders.
 	StandingOrders engine.StandingOrders

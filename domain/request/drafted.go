@@ -27,7 +27,7 @@ type Drafted struct {
 	bin.Draft
 
 	Nonce op.Nonce `json:"nonce"` // of the request
-	// Kept: people have kept the guest before, even if it has another identity by now.
+	// Kept means that people have kept the guest before, even if it has another identity by now.
 	Kept bool `json:"kept,omitzero"`
 }
 

@@ -130,7 +130,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 
 		seen.Config.Pending = fresh.Config.Pending
 		if spec.after != "" {
-			seen.Status = "stopped" // it will be, or never be put into the recycle bin
+			seen.Status = "stopped" // the guest only enters the recycle bin once it is stopped
 		}
 		why = host.QuickObstacles(in, seen)
 		if seen.Status == "running" && !seen.HAManaged && !spec.AtGateway {

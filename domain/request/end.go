@@ -131,7 +131,8 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 
 		isKeep := h.hasWait() && bin.VoidedByKeep(&o)
 		if end != nil && (h.inBin() || isKeep) {
-			// It enters the stream before it can end: an older version's request may have left marks, and a void may be a keep.
+			// The request must enter its guest's stream before it can end: an older version's request may have left marks, and a
+			// void may be a keep.
 			g, err := d.assignOrder(ctx, epoch, h)
 			listed = h.inBin() && g.Request == n && g.State.Active()
 			if listed || err != nil {

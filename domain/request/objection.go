@@ -71,7 +71,7 @@ func (in *Streams) Keep(e *bin.Kept) *No {
 	return no
 }
 
-// document returns that of the order's request, or else that of its claim.
+// document returns the document of the order's request, or else the document of its claim.
 func (in *Streams) document() (doc signedop.Document, found bool) {
 	if in.Request.Made != nil || in.Op.Started == nil {
 		return in.Request.Order, in.Request.Made != nil

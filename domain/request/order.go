@@ -17,7 +17,7 @@ import (
 //
 // The request stays open on record while its guest is in the recycle bin, so that an older version still lists the guest.
 
-// firstApprovalTimeout is how long people have for the first approval of a request that changes nothing before.
+// firstApprovalTimeout is how long people have for the first approval of a request that changes nothing until then.
 const firstApprovalTimeout = 24 * time.Hour
 
 const (
@@ -158,7 +158,7 @@ func (h History) needsApproval(draft *Drafted, g bin.Guest) bool {
 	return h.inBin() && h.lacksApproval() && mayBeMistaken
 }
 
-// assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
+// assignOrder makes an open request its guest's order, if the request qualifies, and returns the guest. It doesn't need the host.
 func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Guest, error) {
 	for {
 		g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))

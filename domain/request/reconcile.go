@@ -58,7 +58,7 @@ func (d *Desk) reconcileRequests(ctx context.Context, epoch, policy uint64) erro
 // checked regularly, at most maxRechecks at a time.
 const (
 	recheckEvery        = 10 * time.Second
-	recheckWaitingEvery = 40 * time.Second // at the order of a guest that waits
+	recheckWaitingEvery = 40 * time.Second // for the order of a waiting guest
 	maxRechecks         = 100
 )
 

@@ -48,16 +48,16 @@ type Caller struct {
 	Owner string
 	// HostUser is the owner's name on the host, user@realm, if Owner is unknown.
 	HostUser string
-	// ReadsAll: the caller may see all requests.
+	// ReadsAll means that the caller may see all requests.
 	ReadsAll bool
-	// Voids: the caller may withdraw all requests.
+	// Voids means that the caller may withdraw all requests.
 	Voids bool
-	// Approves: the caller may submit approvals. It may then decline the open requests of its person's roles.
+	// Approves means that the caller may submit approvals. It may then decline the open requests of its person's roles.
 	Approves bool
-	// Agent: the caller is an AI agent. It only sees requests that it has made itself, and may have at most
+	// Agent means that the caller is an AI agent. It only sees requests that it has made itself, and may have at most
 	// [MaxOpenOfAgent] open ones.
 	Agent bool
-	// Tool: the caller is a program behind the gateway, not a person in the host's page.
+	// Tool means that the caller is a program behind the gateway, not a person in the host's page.
 	Tool bool
 }
 
@@ -102,10 +102,10 @@ type Spec struct {
 	// SetAside is the stay in the recycle bin that the caller means to end. Empty: the guest needn't be there.
 	SetAside op.Nonce
 
-	// Kept: the caller knows that people have kept the guest, even if it has another identity by now.
+	// Kept means that the caller knows that people have kept the guest, even if it has another identity by now.
 	Kept bool
 
-	// AtGateway: a client has sent the call to the gateway. Only that can lead to a host-call.
+	// AtGateway means that a client has sent the call to the gateway. Only that can lead to a host-call.
 	AtGateway bool
 
 	// Cover may let a standing order with undo approve the request. nil: people are asked.
@@ -118,8 +118,8 @@ type Spec struct {
 	Nonce op.Nonce
 	// Call is the digest of the caller's call, if it may repeat that. Another call with the same Nonce is then refused.
 	Call op.Digest
-	// Means returns why the target that was read is not the one that is meant, or an empty string. nil: any target
-	// with that name is.
+	// Means returns why the target that was read isn't the one that the caller means, or an empty string. If Means is nil, any
+	// target with that name is accepted.
 	Means func(seen op.Observed) string
 
 	look *host.Look // see lookFor
@@ -164,13 +164,13 @@ type Request struct {
 	Wait *Wait
 	// Replaces is the order that the guest had before this one; empty if there was none.
 	Replaces op.Nonce
-	// GuestInBin: the target is a guest that another request has put into the recycle bin, or belongs to one.
+	// GuestInBin means that the target is a guest that another request has put into the recycle bin, or belongs to one.
 	GuestInBin bool
 	// GuestWaits is the same for a guest that waits outside the recycle bin.
 	GuestWaits bool
-	// GuestEntering: the guest of GuestInBin is only on its way there, and may still be running.
+	// GuestEntering means that the guest of GuestInBin is still on its way into the recycle bin, and may still be running.
 	GuestEntering bool
-	// UnknownRequester: the role demands a second person, but the requester's login matches no one in the policy.
+	// UnknownRequester means that the role demands a second person, but the requester's login matches no one in the policy.
 	UnknownRequester bool
 	// KeptAt is when the target's guest was last kept; zero if it never was.
 	KeptAt time.Time
@@ -194,7 +194,7 @@ type Request struct {
 
 	EndedAt time.Time // zero while it is open
 	EndedBy string    // the caller that withdrew it; empty: the service
-	// NoBackup: a guest in the recycle bin lacks the backup that the policy demands before it is destroyed.
+	// NoBackup means that a guest in the recycle bin lacks the backup that the policy demands before it is destroyed.
 	NoBackup bool
 	// Why is the reason for the end. For an open request, it is why the op doesn't run yet.
 	Why string

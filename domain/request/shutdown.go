@@ -168,7 +168,7 @@ func (d *Desk) requestAfter(ctx context.Context, stop signedop.Document) History
 // The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
 const alreadyOff = "the guest is already off, so its removal or restore can't follow this shutdown: make a new request"
 
-// cancelIfPointless voids a shutdown that its removal or restore can't follow, and reports whether it is such a one.
+// cancelIfPointless voids a shutdown if the removal or restore that needs it can't run. It reports whether that is the case.
 func (d *Desk) cancelIfPointless(ctx context.Context, stop op.Nonce, next History, seen op.Observed) (bool, error) {
 	why := d.whyPointless(ctx, next, seen)
 	if why == "" {

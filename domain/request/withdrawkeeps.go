@@ -10,8 +10,9 @@ import (
 
 // This file decides whether taking a request back keeps its guest.
 
-// prepareKeep adds an open request to its guest's stream if that lacks it. It returns the guest that is kept if the request is
-// withdrawn; false if there is none. That is the guest of any request that has made it wait, even if a newer one has replaced it.
+// prepareKeep adds an open request to its guest's stream if it is missing there. It returns the guest that withdrawing the
+// request would keep; false if there is none. Withdrawing any request that has made a guest wait keeps that guest, even if a
+// newer request has replaced it.
 func (d *Desk) prepareKeep(ctx context.Context, epoch uint64, h History) (g bin.Guest, keeps bool, err error) {
 	if !h.hasWait() {
 		return g, false, nil
@@ -34,7 +35,8 @@ func (d *Desk) prepareKeep(ctx context.Context, epoch uint64, h History) (g bin.
 	return g, keeps, err
 }
 
-// endsWait reports whether withdrawing a request keeps its guest. It returns an error if people would expect that, and it doesn't.
+// endsWait reports whether withdrawing a request keeps its guest. It returns an error if people would expect a keep, but none
+// would happen.
 func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 	other := g.Order.Identity.Other(bin.IdentityIn(h.Order))
 	switch {

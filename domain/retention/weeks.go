@@ -33,7 +33,7 @@ type WeekShift struct {
 	old Rule
 }
 
-// WeekShifts returns them for a change that doesn't tighten a rule.
+// WeekShifts returns the week shifts for a change that doesn't tighten a rule.
 func (ch Change) WeekShifts() (shifts []WeekShift) {
 	for _, vmid := range ch.vmids() {
 		shifts = append(shifts, ch.weekShiftsOf(vmid)...)

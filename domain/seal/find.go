@@ -12,8 +12,8 @@ import (
 	"strconv"
 )
 
-// filler is what mail programs, editors, HTML and JSON make of a space, or insert into a line. Texts are searched in
-// lower case.
+// filler matches what mail programs, editors, HTML and JSON turn a space into, or insert into a line. Texts are searched in lower
+// case.
 const filler = `(?:` +
 	`[^!-~]|[>*_\x60]|` + // white space, all that isn't ASCII, and the marks of quotes and emphasis
 	`=(?:20|0[9ad]|[89a-f][0-9a-f])|` + // quoted-printable

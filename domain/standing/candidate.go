@@ -137,8 +137,8 @@ func (d *Desk) checkOlderThanCall(ctx context.Context, a ClientOp, seen op.Obser
 func needsPeople(seen op.Observed) error {
 	switch {
 	case len(seen.Stray) > 0:
-		// They may belong to an earlier guest of other people. The document doesn't expect any that
-		// appear later, so those stop the op.
+		// These disks may belong to other people's earlier guest. The document doesn't expect any that appear later, so those
+		// stop the op.
 		return fmt.Errorf("%w: disks would go with guest %d that its configuration does not name (%s): people have to check them",
 			ErrNotCovered, seen.VMID, strings.Join(seen.Stray, ", "))
 	case len(seen.Unread) > 0:

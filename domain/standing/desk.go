@@ -87,7 +87,7 @@ func (d *Desk) checkAccepting() (uint64, error) {
 	return s.Epoch, nil
 }
 
-// header returns that of the next event in a stream. Newest is the time of the event before it.
+// header returns the header of the next event in a stream. The parameter newest is the time of the previous event.
 func (d *Desk) header(epoch uint64, newest time.Time) Header {
 	at := d.cfg.Clock.Now().UTC()
 	if at.Before(newest) {

@@ -88,7 +88,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 			return h, err
 		}
 		h.counted.Store(e.Nonce, true)
-		h.Uses = append(h.Uses, use) // beyond the end of all copies
+		h.Uses = append(h.Uses, use) // this writes past the end of every copy's slice
 	case *Voided:
 		if e.Order != order {
 			return h, errors.New("the event is of another standing order")
@@ -177,7 +177,7 @@ func (r Registry) next(e Event) (Registry, error) {
 		if r.lists(e.Order) {
 			return r, errors.New("the standing order is listed already")
 		}
-		r.Orders = append(r.Orders, e) // beyond the end of all copies
+		r.Orders = append(r.Orders, e) // this writes past the end of every copy's slice
 	case *Frozen:
 		if number := r.lastFreezeNumber() + 1; e.Freeze != number {
 			return r, fmt.Errorf("it is freeze %d, the next is %d", e.Freeze, number)

@@ -80,7 +80,7 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 	return d.Get(ctx, u.Nonce())
 }
 
-// notRecorded explains why an update of the ledger failed. What is the command that failed.
+// notRecorded explains why an update of the ledger failed. The parameter what names the command that failed.
 func notRecorded(what string, err error) error {
 	var refused *RefusedError
 	switch {

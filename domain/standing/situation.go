@@ -15,7 +15,7 @@ func (d *Desk) Situation(ctx context.Context, p *gate.Policy) (gate.Situation, e
 	return s, err
 }
 
-// situationOf takes the orders with the newest first.
+// situationOf expects the orders to be sorted newest first.
 func (d *Desk) situationOf(orders []Shown, p *gate.Policy) gate.Situation {
 	s := gate.Situation{Policy: p, Site: d.cfg.Identity.Site, Now: d.cfg.Clock.Now()}
 	for _, o := range slices.Backward(orders) {
@@ -36,7 +36,7 @@ func (h History) recorded() gate.RecordedOrder {
 
 // overrulingOf reads the client's other orders to find out which of them overrule an order.
 func (d *Desk) overrulingOf(ctx context.Context, order Shown, p *gate.Policy) gate.Overruling {
-	histories, _ := d.histories(ctx, order.Order.Client) // an order that was just added must not look as if that had failed
+	histories, _ := d.histories(ctx, order.Order.Client) // an error here must not make adding the order seem to have failed
 	s := d.situationOf(nil, p)
 	for _, h := range slices.Backward(histories) {
 		if h.Made != nil {

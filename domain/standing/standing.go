@@ -49,8 +49,8 @@ type ClientOp struct {
 	// DestroyedHere is the latest time at which the client's previous use of the VMID can have ended;
 	// nil if it had none.
 	DestroyedHere *time.Time
-	// Since is when people were asked to approve this op, which they haven't. Only standing orders
-	// that were added later apply. Zero: people were not asked.
+	// Since is when people were asked to approve this op, if they haven't approved it. Only standing orders that were added later
+	// apply. It is zero if people weren't asked.
 	Since time.Time
 	// Declined means that people have said no to the same op. No standing order applies, however new it is.
 	Declined bool

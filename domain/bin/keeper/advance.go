@@ -17,16 +17,16 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// An urgency is why a guest is taken up.
+// An urgency is the reason why the keeper advances a guest.
 type urgency uint8
 
 const (
 	onTime      urgency = iota // by Reconcile, which spreads routine reads, and pauses after failures
-	personActed                // so it is taken up now
-	refresh                    // a person is about to give it another order: it is looked at, but its present order isn't released
+	personActed                // a person has acted, so advance the guest now
+	refresh                    // a person is about to give the guest another order: read it, but don't release its present order
 )
 
-// maxSteps limits the steps in a row. The longest way, from a new order to its launch, has about ten.
+// maxSteps limits the number of consecutive steps. The longest path, from a new order to its launch, has about ten.
 const maxSteps = 30
 
 // An advance carries out the steps of one guest, until it has to wait. [bin.Next] decides each step.

@@ -22,8 +22,8 @@ type guestEntry struct {
 	next   time.Time // when it is taken up; zero: only if it is woken
 	woken  bool
 	policy uint64      // the serial of the policy under which it was last taken up
-	why    op.Obstacle // it isn't moving on
-	held   bool        // why is an obstacle that the ledger doesn't show, other than a missing backup
+	why    op.Obstacle // why the guest isn't advancing
+	held   bool        // the field why holds an obstacle that the ledger doesn't show, other than a missing backup
 	heldAt time.Time   // when held was last set
 	vmid   int         // 0 while it needn't be watched
 	volume bool
@@ -79,7 +79,7 @@ func (entry *guestEntry) updateWatch(g bin.Guest) {
 	}
 }
 
-// editGuestEntry changes a guest's cache entry. It takes a new guest up with the next Reconcile.
+// editGuestEntry changes a guest's cache entry. If the entry is new, the next Reconcile advances the guest.
 func (k *Keeper) editGuestEntry(stream string, change func(*guestEntry)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -106,7 +106,7 @@ func (k *Keeper) hasGuest(matches func(*guestEntry) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(k.guestCache)), matches)
 }
 
-// Wake makes the next Reconcile take a guest up.
+// Wake makes the next Reconcile advance a guest.
 func (k *Keeper) Wake(stream string) {
 	k.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = true })
 }
@@ -191,7 +191,7 @@ type watch struct {
 	counted bool // the outage was added to the recorded days of all guests
 }
 
-// Reconcile takes up the guests whose time has come.
+// Reconcile advances the guests that are due for a step.
 func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 	errs := []error{k.listGuests(ctx, epoch)}
 	k.watchHost(ctx)

@@ -57,7 +57,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 		return false, refusal.Unavailable("%s is in the recycle bin, and stays protected: %v", a.guest.Name(), err)
 	}
 
-	// The guest's lock keeps ops away, and with them new fences. The engine refuses it while a fence stands.
+	// The guest's lock blocks ops, and therefore new fences. The engine refuses the lock while a fence stands.
 	destroy := op.Intent{Class: op.GuestDestroy, Target: d.Target}
 	if busy := k.cfg.Engine.WhileIdle(ctx, destroy, func() { sent, err = a.detach(ctx, d) }); busy != nil {
 		return false, refusal.Unavailable("%s is in the recycle bin, and stays protected for now: %v", a.guest.Name(), busy).AdviseRetry()

@@ -16,7 +16,7 @@ func (a *advance) checkStorages(ctx context.Context, seen *bin.Seen) (err error)
 	unprotected := g.InBin() && !seen.Protection
 	switch {
 	case seen.Started != "" || unprotected:
-		// It is kept, which must not depend on its storages.
+		// The guest is being kept, and a keep must not depend on the guest's storages.
 	case g.Order.Target.Guest == nil && mayRun:
 		seen.DiskChange, err = a.findRecreation(ctx)
 	case g.State == bin.StateWaiting && seen.Found:

@@ -35,7 +35,7 @@ func TermsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Du
 		return bin.Terms{}
 	}
 	undo := p.Undo(doc, facts)
-	// Only the rules count whose days have passed by then.
+	// A rule only counts if its waiting period has passed by the guest's day.
 	stay, day := &op.SetAside{}, time.Time{}.Add(max(undo, left))
 	return bin.Terms{UndoSeconds: int64((undo + time.Second - 1) / time.Second), BackupDemand: p.LacksBackup(day, doc, facts, stay)}
 }

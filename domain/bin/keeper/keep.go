@@ -23,7 +23,7 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 		case g.State == bin.StateGone:
 			return g, TooLate(g)
 		case g.Order.Target.Guest != nil && unwatched:
-			// writ no longer watches it, and people mean the guest that has the VMID now.
+			// writ no longer watches the guest that waited, and people mean the guest that has the VMID now.
 			seen, err := k.ReadGuestBriefly(ctx, g.Order.Target)
 			if err != nil {
 				why := fmt.Sprintf("%s no longer waits, and writ can't check whether it still has its VMID: %v", g.Name(), err)

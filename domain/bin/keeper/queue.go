@@ -61,7 +61,7 @@ func (l lane) overlaps(other lane) bool {
 type claim struct {
 	lanes []lane
 	since time.Time
-	// unreleased: the guest hasn't been released, so its check may hang without blocking the storages.
+	// unreleased means that the guest hasn't been released, so its check may hang without blocking the storages.
 	unreleased bool
 }
 

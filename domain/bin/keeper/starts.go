@@ -55,8 +55,8 @@ func (a *advance) lastCheck(ctx context.Context, first bin.Check) (bin.Check, er
 	if !a.guest.Check.OffAt.IsZero() {
 		return a.guest.Check, nil
 	}
-	// Version 7bebeb9 recorded its checks with the stay. The first event there is none: the guest may have been used before it
-	// was marked.
+	// Version 7bebeb9 recorded its checks with the stay. The first event there isn't a check: the guest may have been used before
+	// it was marked.
 	stay, err := a.LoadStay(ctx, a.request.Document())
 	if err != nil {
 		return first, err
@@ -123,8 +123,8 @@ func (k *Keeper) waitPastLastStart(ctx context.Context, target op.Target, nodeAh
 	}
 }
 
-// Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if it starts
-// again, because the guest has changed or may have been used. Call Refresh first. Seen is a survey of the guest.
+// Continues returns when the waiting period starts for a new order on a guest in the recycle bin. It returns false if the period
+// starts over, because the guest has changed or may have been used. Call Refresh first. Seen is a survey of the guest.
 func (k *Keeper) Continues(g bin.Guest, seen op.Observed) (since time.Time, ok bool) {
 	since, ok = g.Continues(seen)
 	if !ok || k.cachedGuest(g.Stream).historyLost {

@@ -26,7 +26,7 @@ type Wait struct {
 	// Node is where the guest is, as of the last minute; empty for a volume.
 	Node  string
 	Cause bin.Cause // why it was stranded or kept, or why its day has moved
-	// Why says that for people, or why the guest isn't moving on; empty if all is well.
+	// Why explains Cause to people, or says why the guest isn't advancing. It is empty if all is well.
 	Why string
 	// Remark is the part of Why that follows the recorded reason.
 	Remark string

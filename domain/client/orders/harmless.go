@@ -78,7 +78,7 @@ type Evidence struct {
 	Client string
 	Seen   op.Observed  // the guest whose configuration the call changes; zero if it changes none
 	Own    *client.Made // nil unless the client made it
-	// Unprotects: the call takes off protection that is the client's own.
+	// Unprotects means that the call removes the client's own protection from the guest.
 	Unprotects bool
 	// Deletes are the disks that the call deletes and that were made for the guest.
 	Deletes []string

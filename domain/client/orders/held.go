@@ -108,7 +108,7 @@ func (d *Desk) streamsAtRisk(ctx context.Context, call opCall) ([]bin.Guest, err
 	return append([]bin.Guest{owner}, volumes...), err
 }
 
-// stops reports whether an order that was given before is too old to run now, so that people must be asked again.
+// stops reports whether an earlier order predates the wait and can't run any more, so that people must be asked again.
 func (h *hold) stops(before Task) bool {
 	if h == nil || before.untried || before.Phase == Running {
 		return false

@@ -138,7 +138,7 @@ func (call opCall) isBarredByKeep(before Task, now time.Time) bool {
 	if call.kept == nil || !before.Order.At.Before(call.kept.At) {
 		return false
 	}
-	// The keep withdraws open requests. Only of a destroy does that mean that people have refused it.
+	// The keep withdraws open requests. That only counts as a refusal by people if the request was for a destroy.
 	endedSince := before.Phase == Ended && !before.EndAt.Before(call.kept.At) && call.in.Class != op.GuestDestroy
 	return before.Phase == Waiting || now.Before(before.approved) || endedSince
 }

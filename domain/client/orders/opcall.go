@@ -17,7 +17,7 @@ type opCall struct {
 	seen  op.Observed
 	look  *host.Look    // that has read seen; optional
 	guest *client.Guest // as it was found; nil if it is about none
-	// needless: the guest is already in that state.
+	// needless means that the guest is already in the state that the call asks for.
 	needless bool
 	// obstacle is why the op can't run, according to the guest's configuration and status.
 	obstacle error
@@ -25,10 +25,10 @@ type opCall struct {
 	kept *bin.Keep
 	// held is the wait from which the call would take data; nil if there is none.
 	held *hold
-	// askedAt is when people were asked for the same, if they are still deciding or have refused it. Only
-	// standing orders that were added later can let it run.
+	// askedAt is when people were asked to approve the same call, if they are still deciding or have refused it. Only standing
+	// orders that were added later can let the call run.
 	askedAt time.Time
-	// declined: people have said no to the same, so only they can let it run.
+	// declined means that people have declined the same call, so only they can let it run.
 	declined bool
 	// delayedSince is when the call arrived, if this is a later try.
 	delayedSince time.Time

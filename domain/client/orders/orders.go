@@ -34,9 +34,10 @@ type Caller struct {
 	AuthID string // as the host knows it: user@realm or user@realm!token
 	// Address is where the call came from; empty if unknown.
 	Address string
-	// Page: a person clicked a button on the host's own page.
+	// Page means that a person clicked a button on the host's own page.
 	Page bool
-	// Limited reports whether it may not audit all guests. Answers then name none but the one that it asks about. Optional.
+	// Limited reports whether the caller lacks the right to audit all guests. Answers then name only the guest that the caller
+	// asks about. Optional.
 	Limited func() bool
 	// Shared is the task that the orders of one call share; nil if the order has its own.
 	Shared *SharedTask

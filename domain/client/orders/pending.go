@@ -120,7 +120,7 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 		return d.recordDelay(ctx, pending, "Proxmox VE is slow to answer, or other calls come first")
 	case busy:
 	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < pollTimeout:
-		// Its client may have got an error, so it only goes on if the client polls or repeats it.
+		// The client may have received an error, so the call only continues if the client polls or repeats it.
 	case p.task.Phase == Preparing:
 		d.resume(pending) //nolint:contextcheck // it outlives this call
 	default:

@@ -29,7 +29,7 @@ type otherUse struct {
 	until time.Time   // when it ended, at the latest
 	why   op.Obstacle // shown to people
 	meant bool        // the call may mean it
-	// restored: the client has destroyed the guest, and another user has restored it.
+	// restored means that the client has destroyed the guest, and another user has restored it.
 	restored bool
 }
 
@@ -140,7 +140,8 @@ func (s *useSearch) findOwnUses(ctx context.Context, current op.Nonce) error {
 
 // noteOrder notes an order to destroy or overwrite a guest, unless that is the present guest.
 func (s *useSearch) noteOrder(o *client.Order, p progress) {
-	// Tools can give the next guest the identity of the last one. Then it is another one if the last one is known to be gone.
+	// Tools can give a new guest the identity of the previous one. The two then count as different guests if the previous one is
+	// known to be gone.
 	applied := !p.appliedAt.IsZero()
 	if !applied && !olderThanGuest(o, s.meaning) && o.Guest.Compare(s.guest) == op.MatchSame {
 		return

@@ -13,10 +13,10 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// A verdict is what the client's standing orders make of a call.
+// A verdict is the result of checking a call against the client's standing orders.
 type verdict struct {
 	submitted bool
-	why       op.Obstacle   // people are asked
+	why       op.Obstacle   // why people are asked
 	cover     request.Cover // set if an order with undo may approve the request
 }
 

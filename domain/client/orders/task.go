@@ -42,31 +42,30 @@ type Task struct {
 	// Until is when people can be asked again, after they have refused the call.
 	Until time.Time
 
-	// untouched: it has ended without an effect. What people have approved may then run again,
-	// for as long as they have approved it.
+	// untouched means that the order has ended without an effect. An approved op may then run again while its approval is valid.
 	untouched bool
 	approved  time.Time
 	attempts  int
-	// expected is the target of that approval. mismatched: the last attempt has found another one.
+	// expected is the target that people have approved. mismatched means that the last attempt found a different target.
 	expected   *signedop.Expect
 	mismatched bool
-	// awaitsCall: people have approved a host-call, which its client must repeat.
+	// awaitsCall means that people have approved a host-call, which its client must repeat.
 	awaitsCall bool
-	// recycled: it has ended with its guest in the recycle bin.
+	// recycled means that the task has ended with its guest in the recycle bin.
 	recycled bool
 	// recycledAt is when the order put its guest there; zero if it hasn't.
 	recycledAt time.Time
 	// askedAt is when people were asked, or declined it without being asked; zero otherwise.
 	askedAt time.Time
-	// declined: another caller than its client has said no.
+	// declined means that a caller other than the order's client has declined the order.
 	declined bool
 	// undoneBy is the caller who said no, if that was the requester.
 	undoneBy string
 	// untried is true until approvers are asked, or a standing order runs the op.
 	untried bool
-	// asked: it has a request.
+	// asked means that the order has a request.
 	asked bool
-	// delayed: it is untried, and the reason is on record.
+	// delayed means that the order is still untried, and the reason is on record.
 	delayed bool
 	// delay is the text of Waits while it is delayed, and of Exit after writ has given up on it.
 	delay delayError
@@ -210,7 +209,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 			return unavailable("the guest that has the number can't be read: %v", err)
 		}
 		if seen.Found {
-			return nil // so the host makes no other one
+			return nil // the VMID is taken, so the host won't create another guest with it
 		}
 
 		const reason = "its guest is gone, and the next one gets the number"

@@ -7,14 +7,14 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A State is how an op's target is: the guest, snapshot, volume or pool that the op is about.
+// A State is the state of an op's target: the guest, snapshot, volume or pool that the op is about.
 type State uint8
 
 // The states. How they look depends on the class.
 const (
 	Untouched State = iota + 1
 	Half            // the op is half done
-	Done            // the target is as the op is to make it
+	Done            // the target is in the state that the op should produce
 	Undone          // other people have undone that, or made another target of that name
 )
 
@@ -26,12 +26,12 @@ const (
 	SaidKilled = "unexpected status" // the worker was killed
 )
 
-// A Class is a class of op as the engine gets to know it.
+// A Class describes a class of op as the engine sees it.
 type Class struct {
 	op.Class
 
-	// Guarded: the guest's protection stops requests that the host has already accepted. Without that,
-	// no fence is ever confirmed.
+	// Guarded means that the guest's protection stops requests that the host has already accepted. Without that, no fence is ever
+	// confirmed.
 	Guarded bool
 
 	// What proves success once the target is as ordered:
@@ -132,7 +132,7 @@ func is(e op.Effect) Sight { return Sight{Effect: e} }
 // unclear proves nothing. A child of a killed worker may still be at work.
 func (l Look) unclear() Sight { return Sight{op.EffectUnknown, l.killed()} }
 
-// begun is for a target that is half done. Only a task tells whose doing that is.
+// begun judges a target on which the op is half done. Only a task shows what caused that.
 func (l Look) begun() Sight {
 	if !l.began() {
 		return l.unclear()

@@ -147,7 +147,7 @@ func lookAtWiped(l Look) Sight {
 	return is(op.EffectNone)
 }
 
-// lookAtStop is half-way if the guest was told to stop and is still running.
+// lookAtStop judges a stop. The stop is half done if the guest was told to stop and is still running.
 func lookAtStop(l Look) Sight {
 	running := l.State == Untouched || l.State == Half
 	switch {
@@ -163,7 +163,7 @@ func lookAtStop(l Look) Sight {
 	return is(op.EffectNone)
 }
 
-// lookAtRebooted is half-way if the guest is down.
+// lookAtRebooted judges a reboot. The reboot is half done if the guest is down.
 func lookAtRebooted(l Look) Sight {
 	switch {
 	case l.killed(), l.ok() && l.State == Untouched:
@@ -180,7 +180,7 @@ func lookAtRebooted(l Look) Sight {
 	return is(op.EffectNone)
 }
 
-// lookAtReset: the machine looks the same before and after.
+// lookAtReset judges a reset by its task, because the machine looks the same before and after.
 func lookAtReset(l Look) Sight {
 	switch {
 	case l.killed(), !l.began():

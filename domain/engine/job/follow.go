@@ -264,7 +264,7 @@ func (j *Job) lastLook() (looked time.Time, most time.Duration) {
 		return time.Unix(seen, 0), maxTaskDelay
 	}
 
-	earliest := l.At.Add(-j.timing.StaleLook) // of an older one nothing is launched
+	earliest := l.At.Add(-j.timing.StaleLook) // nothing is launched after an older look
 	if claimed := j.op.Started.At; earliest.Before(claimed) {
 		earliest = claimed
 	}

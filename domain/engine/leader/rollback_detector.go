@@ -91,8 +91,8 @@ type Detection struct {
 	HostFull func(context.Context) error
 	// HostTime returns the host's time.
 	HostTime func(context.Context) (time.Time, error)
-	// Shared: instances on other machines use this ledger, too, each with its own MarkStore. So an instance
-	// without a mark is new, and not over a copy.
+	// Shared means that instances on other machines use this ledger, too, each with its own MarkStore. So an instance without a
+	// mark is new, and not over a copy.
 	Shared bool
 	// CheckSpace fails once the ledger only has room to finish running ops.
 	CheckSpace func() error

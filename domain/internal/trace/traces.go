@@ -147,7 +147,7 @@ func (t *Traces) findEarlier(ctx context.Context) error {
 	for _, ref := range refs {
 		if bin.IsStream(ref.Stream) {
 			guests++
-			if guests > MaxKeeps+1 { // one may be no keep
+			if guests > MaxKeeps+1 { // one of these events may not be a keep
 				continue
 			}
 		}

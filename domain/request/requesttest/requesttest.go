@@ -38,7 +38,7 @@ func (s *Story) At(now time.Time) *Story {
 	return s
 }
 
-// Header returns that of the next event.
+// Header returns the header of the next event.
 func (s *Story) Header() request.Header {
 	return request.Header{Nonce: s.Nonce, Agent: "lab", Instance: "i-1", Epoch: 1, At: s.now}
 }
