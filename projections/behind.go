@@ -27,7 +27,7 @@ func (e *BehindError) Error() string {
 // build, so the waits of one caller don't add up. WaitCaughtUp still waits for the end. Call LimitWaits before Run.
 func (r *Runner) LimitWaits(patience time.Duration) { r.patience = patience }
 
-// A build is the way of a view from its checkpoint to the end of the ledger. It is zero unless waits are limited.
+// A build tracks a view as it catches up from its checkpoint to the end of the ledger. It is zero unless waits are limited.
 type build struct {
 	view   string
 	end    eventstore.Position // of the ledger, when the build began

@@ -69,7 +69,7 @@ func (c checkpoint) moved(to eventstore.Cursor) checkpoint {
 type RefusedError struct {
 	Projection string
 	Why        string
-	// OldLedger: the view holds events that the ledger no longer has.
+	// OldLedger means that the view holds events that the ledger no longer has.
 	OldLedger bool
 }
 

@@ -82,7 +82,7 @@ func (r *GuestRecord) observe(e Observed) (f GuestFact, found bool) {
 	return f, found
 }
 
-// wants is true of every VMID if the record is for a name, because any guest may get that name later.
+// wants returns true for every VMID if the record is for a name, because any guest may get that name later.
 func (r *GuestRecord) wants(vmid int) bool { return vmid != 0 && (r.only == 0 || r.only == vmid) }
 
 // Add adds a fact. The facts of one VMID must come in the ledger's order.

@@ -88,7 +88,7 @@ func (l *plainLines) next() ([]byte, error) {
 	part, err := l.in.ReadSlice('\n')
 	continues := l.midLine
 	if l.midLine = errors.Is(err, bufio.ErrBufferFull); l.midLine {
-		return part[:len(part)-1], l.in.UnreadByte() // which may be the carriage return
+		return part[:len(part)-1], l.in.UnreadByte() // the last byte may be a carriage return
 	}
 	if !continues && len(bytes.TrimSpace(part)) == 0 {
 		return nil, err

@@ -49,7 +49,7 @@ type sealing struct {
 	recorded  map[seal.Seal]bool // those of the auditor's that are on record too
 	newest    uint64             // events of the newest one that matches
 	broken    bool               // one differs, so all later ones do
-	rollbacks []uint64           // newest, at each accepted rollback
+	rollbacks []uint64           // the value of newest at each accepted rollback
 	changes   []sealedChanges
 }
 

@@ -15,7 +15,7 @@ import (
 // A row is what the view stores of a guest.
 type row struct {
 	Guest bin.Guest `json:"guest"`
-	// Corrupt: writ can't have written the stream. The row no longer changes.
+	// Corrupt means that writ can't have written the stream. The row no longer changes.
 	Corrupt bool `json:"corrupt,omitzero"`
 }
 

@@ -81,11 +81,11 @@ type row struct {
 	Node        string    `json:"node,omitempty"`
 	UPID        string    `json:"upid,omitempty"`
 	LastFailure *Failure  `json:"last_failure,omitempty"`
-	// Fenced: the attempt's fence was raised completely and isn't released yet.
+	// Fenced means that the attempt's fence was raised completely and isn't released yet.
 	Fenced bool `json:"fenced,omitzero"`
 	// LeftToPeople is why the fence's protection was not lifted.
 	LeftToPeople string `json:"left_to_people,omitempty"`
-	// Declined: the op has a late no, so it must be voided if it fails without an effect.
+	// Declined means that the op has a late no, so it must be voided if it fails without an effect.
 	Declined bool `json:"declined,omitzero"`
 	// Noticed is when the store recorded the event that is illegal or can't be decoded.
 	Noticed time.Time `json:"noticed,omitzero"`

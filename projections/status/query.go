@@ -85,7 +85,7 @@ func (c Cursor) String() string {
 	return fmt.Sprintf("v%d-%s", c.Format, hex.EncodeToString([]byte(c.at)))
 }
 
-// Began returns when the first op began that may be on the next page.
+// Began returns the start time of the first op that may be on the next page.
 func (c Cursor) Began() time.Time {
 	if c.at == "" {
 		return time.Time{}
@@ -151,7 +151,7 @@ func (o *Ops) HadGuest(ctx context.Context, vmid int) (had bool, err error) {
 		}
 		return nil
 	}
-	// Callers skip thousands of used VMIDs in a row, and only a no can be outdated.
+	// Callers skip thousands of used VMIDs in a row, and only a negative answer can be outdated.
 	if err = o.view.Read(ctx, find); err == nil && !had {
 		err = o.view.ReadCurrent(ctx, find)
 	}

@@ -63,8 +63,8 @@ type row struct {
 	RequestedBy string `json:"requested_by,omitempty"`
 	Identity    string `json:"identity,omitempty"`
 	Blocked     bool   `json:"blocked,omitzero"`
-	// Recalled: its request was withdrawn while the guest was on its way into the recycle bin.
-	// For nothing else, an op that puts a guest there is refused as not permitted after it has begun.
+	// Recalled means that the request was withdrawn while the guest was on its way into the recycle bin. That is the only case in
+	// which an op that puts a guest there is refused as not permitted after it has begun.
 	Recalled bool `json:"recalled,omitzero"`
 	// SetAside and VoidedBy are of a withdrawn op.
 	SetAside op.Nonce `json:"set_aside,omitzero"`
@@ -154,7 +154,7 @@ func (r *row) follow(rec projections.Event) {
 	}
 }
 
-// readRequest keeps what an op was about that was withdrawn before it began. Its own stream doesn't say that.
+// readRequest stores the details of an op that was withdrawn before it began. The op's own stream lacks them.
 func (r *row) readRequest(document []byte) {
 	d, err := request.ParseDocument(document) // unverified, but the service has written it
 	if err != nil {

@@ -54,7 +54,7 @@ func (s *Story) Of(class op.Class) *Story {
 	return s
 }
 
-// Header is what the next event of the attempt under way says.
+// Header returns the header for the next event of the current attempt.
 func (s *Story) Header() op.Header {
 	return op.Header{
 		OpID: s.Op.OpID, Nonce: s.Op.Nonce, Attempt: s.Op.Attempt, Class: s.class,

@@ -13,12 +13,12 @@ import (
 	"github.com/writ-pve/writ/projections"
 )
 
-// A Suite is the contract, and what it has to know of a store to check it.
+// A Suite tests a store against the contract. Its fields provide access to the store.
 type Suite struct {
 	// Open returns an empty view, and closes it with t.Cleanup.
 	Open func(t *testing.T) projections.ViewStore
-	// Reopen closes a view in good order and opens it again. Nil: the store
-	// does not outlive its process, and the tests of that are left out.
+	// Reopen closes a view cleanly and opens it again. If it is nil, the store doesn't outlive its process, and the persistence
+	// tests are skipped.
 	Reopen func(t *testing.T, v projections.ViewStore) projections.ViewStore
 }
 

@@ -141,7 +141,7 @@ func (p *replay) alarmRaised(e notice.RaisedAlarm) {
 
 func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 	at := e.Time
-	if e.UPID == "" { // Time is when it was last seen
+	if e.UPID == "" { // e.Time is only when the guest was last seen
 		at = e.At
 	}
 	if !p.concerns(op.Intent{Target: e.Target}) {

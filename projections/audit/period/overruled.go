@@ -72,7 +72,7 @@ func (p *replay) overruled(row *Operation, e audit.Observed) (all []Exception) {
 	return all
 }
 
-// objections returns those of the people who haven't approved an op afterwards. The op's request, a, may be nil.
+// objections returns the objections of people who haven't approved the op since. The op's request, a, may be nil.
 func (p *replay) objections(doc signedop.Document, a *asked, signers []string) []*request.No {
 	order := p.orders[doc.StandingOrder]
 	proposal := request.Proposal{Document: doc, Rotation: order != nil && order.record.Order.Unverified().IsRotation()}

@@ -183,7 +183,7 @@ func (p *page) addOverflow(part listing, kind Kind, all []Note) {
 	}
 }
 
-// Absent names the kinds that have none.
+// Absent names the kinds of exception that don't occur in the report.
 func (p *page) Absent() string {
 	var titles []string
 	for _, h := range headings {
@@ -194,7 +194,7 @@ func (p *page) Absent() string {
 	return strings.Join(titles, "; ")
 }
 
-// Findings returns the first ones. They can name other guests, so a page about one guest only counts them.
+// Findings returns the first findings. They can name other guests, so a page about one guest only counts them.
 func (p *page) Findings() []audit.Finding {
 	if p.VMID != 0 {
 		return nil

@@ -71,7 +71,7 @@ func (p *replay) standingMade(e standing.Made) {
 	}
 }
 
-// listStandingOrders lists those that were valid or used in the period. Their terms can name other guests.
+// listStandingOrders lists the standing orders that were valid or used in the period. Their terms can name other guests.
 func (p *replay) listStandingOrders() {
 	for _, o := range p.orders {
 		terms := o.record.Order.Unverified()
@@ -96,7 +96,7 @@ func (p *replay) endFreezes(e standing.Unfrozen) {
 	}
 }
 
-// listFreezes lists those that lasted for some of the period. It runs after the last event.
+// listFreezes lists the freezes that overlap the period. It runs after the last event.
 func (p *replay) listFreezes() {
 	for _, f := range p.freezes {
 		endedEarlier := f.ended != nil && f.ended.At.Before(p.From)
