@@ -232,7 +232,7 @@ type planner struct {
 	others map[string]string // volumes that the guest uses but doesn't own, each with a note
 	drives map[string]string // the guest's own volumes by key
 	sizes  map[string]int64  // of drives
-	found  []*backup         // that remain
+	found  []*backup         // the backups that remain
 
 	mountPaths map[string]string // of a container's volumes
 }

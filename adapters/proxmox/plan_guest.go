@@ -348,7 +348,7 @@ func (x *planner) loseSnapshot(ctx context.Context) {
 	}
 }
 
-// otherSnapshots are those that the op leaves.
+// otherSnapshots adds the snapshots that the op leaves in place.
 func (x *planner) otherSnapshots(ctx context.Context) {
 	rows, _, err := x.host.Snapshots(ctx, x.seen.Node, *x.in.Target.Guest)
 	if err != nil {

@@ -109,7 +109,7 @@ func (x *planner) services(ctx context.Context, put putItem, failed putGap) {
 	}
 }
 
-// addRemainingService is addRemaining, for a destroy without purge.
+// addRemainingService lists a service that remains after a destroy without purge.
 func (x *planner) addRemainingService(i op.PlanItem) {
 	switch i.Kind { //nolint:exhaustive // HA is an obstacle anyway
 	case op.PlanReplication:
@@ -120,7 +120,7 @@ func (x *planner) addRemainingService(i op.PlanItem) {
 	x.addRemaining(i)
 }
 
-// addInherited is addRemaining, for a restore: the VMID's entries then apply to the restored guest.
+// addInherited lists an entry that remains after a restore. The VMID's entries then apply to the restored guest.
 func (x *planner) addInherited(i op.PlanItem) {
 	addNote(&i, "goes by the number, and so applies to what is restored")
 	x.addRemaining(i)

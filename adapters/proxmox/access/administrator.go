@@ -63,7 +63,7 @@ func AdministratorWithPassword(
 	return connect(base, conf).logIn(ctx, user, url.Values{"password": {string(password)}}, ErrWrongPassword)
 }
 
-// logIn gets a ticket. It wraps the error wrong if the host refuses the proof.
+// logIn gets a ticket. If the host rejects the proof, the returned error wraps the argument named wrong.
 func (a *Administrator) logIn(ctx context.Context, user string, proof url.Values, wrong error) (*Administrator, error) {
 	proof.Set("username", user)
 	var answer struct {

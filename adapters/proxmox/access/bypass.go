@@ -20,7 +20,7 @@ type Bypass struct {
 	Holders []Holder `json:"holders"`
 	// Own are the service's users and tokens, except those of attempts.
 	Own []Holder `json:"own"`
-	// Spare are the privileges by which the API token can destroy, and which it doesn't need beside a service user.
+	// Spare lists the API token's destructive privileges that it doesn't need when there is a service user.
 	Spare []string `json:"spare_privileges,omitempty"`
 	// Attempts are the valid tokens of attempts. Spent counts the others.
 	Attempts []Holder `json:"attempts"`
@@ -34,7 +34,7 @@ type Holder struct {
 	Who     string      `json:"who"`
 	State   HolderState `json:"state"`
 	Expires *time.Time  `json:"expires,omitempty"`
-	// As is the user whose rights a token has completely, as it isn't separated. By is empty then.
+	// As names the token's user if the token isn't separated, and so has all of that user's rights. By is then empty.
 	As string          `json:"as,omitempty"`
 	By []GrantedPowers `json:"by"`
 	// Close are the commands for root on any node that remove these rights, at the gateway too. Only Holders have them,
@@ -195,8 +195,8 @@ type Power struct {
 	Name       string   `json:"power"`      // such as destroy
 	Privileges []string `json:"privileges"` // any of them is enough; none for root@pam
 	What       string   `json:"what"`       // in words
-	// On are the objects. /vms/* is every guest without an entry of its own. Except are those where another entry
-	// removes the power.
+	// On lists the objects that the power applies to. /vms/* is every guest without an entry of its own. Except are those where
+	// another entry removes the power.
 	On     []string `json:"on"`
 	Except []string `json:"except,omitempty"`
 }
@@ -212,7 +212,7 @@ type powerKind struct {
 
 // subtree is a part of the host's tree of objects.
 type subtree struct {
-	// broad is the object that stands for all without an entry. below is the prefix of those with one.
+	// broad stands for all objects that have no entry. below is the prefix of the objects that have one.
 	broad, below string
 	// wide means that a privilege on broad also counts on all objects below, whatever their entries are. An example is
 	// the right to change entries.
@@ -339,7 +339,7 @@ func (a *Access) powersOf(who string) []GrantedPowers {
 	return all
 }
 
-// objectsWith returns the objects on which who has a privilege, by the entries that grant it.
+// objectsWith returns the objects on which a user or token has a privilege, keyed by the entries that grant it.
 func (a *Access) objectsWith(who, privilege string, in subtree) map[Grant]Power {
 	powers := make(map[Grant]Power)
 	wide := a.Privileges(who, in.broad)[privilege].By

@@ -23,8 +23,8 @@ type Reach struct {
 
 // Need is a privilege that the service must have on an object.
 type Need struct {
-	// Launch means that the service user needs it: to grant it to attempts' tokens, to fence, or for reads that take more
-	// than audit rights. Otherwise the API token does.
+	// Launch means that the service user needs the privilege: to grant it to attempts' tokens, to fence, or for reads that take
+	// more than audit rights. Otherwise the API token needs it.
 	Launch     bool   `json:"launch,omitzero"`
 	Object     string `json:"object"`
 	Privilege  string `json:"privilege"`
@@ -37,7 +37,7 @@ type Need struct {
 	// Instead is another sufficient privilege, or "".
 	Instead string `json:"instead,omitempty"`
 
-	// request means that an attempt's token needs it.
+	// request means that an attempt's token needs the privilege.
 	request bool
 	// orToken means that operations also run if the API token has it instead, as earlier versions granted it.
 	orToken bool
@@ -241,7 +241,7 @@ func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
 	}
 }
 
-// protect is for classes whose requests a fence can stop.
+// protect adds the privilege to protect guests. A class needs it if a fence can stop its requests.
 func (n *needs) protect(c op.Class, reach Reach) {
 	for object, propagates := range reach.guestObjects() {
 		n.addRequired(need(object, "VM.Config.Options", propagates, "protect a guest against a late request"), c)
@@ -284,7 +284,7 @@ func storageObjects(storages []string) []string {
 	return objects
 }
 
-// addDelegation is for objects where only Permissions.Modify allows granting rights.
+// addDelegation adds a privilege on an object where only Permissions.Modify allows granting rights.
 func (n *needs) addDelegation(object, privilege, why string, class op.Class) {
 	n.addOptional(requestNeed(object, privilege, true, why), class)
 	if n.own {
@@ -349,7 +349,7 @@ func (h *Reader) AttemptRoles(classes map[op.Class]Reach) map[string]string {
 	return roles
 }
 
-// Concerned returns which of these classes need it.
+// Concerned returns those of the given classes that have this need.
 func (x Need) Concerned(classes map[op.Class]Reach) []op.Class {
 	var all []op.Class
 	for c := range classes {

@@ -28,7 +28,7 @@ type Access struct {
 // User is a user of the cluster.
 type User struct {
 	Enabled bool
-	Expire  int64 // UNIX seconds from which on it is refused; 0 is never
+	Expire  int64 // when the host starts to reject the user, in UNIX seconds; 0 is never
 	Groups  []string
 	Tokens  map[string]Token // by name, without the user
 }

@@ -19,7 +19,7 @@ type Reader struct {
 	*inventory.Cluster
 
 	Service    *ServiceUser // nil if there is none
-	RolePrefix string       // what the names of the roles that Setup makes begin with
+	RolePrefix string       // begins the name of each role that Setup creates
 }
 
 // Bypass reads the cluster's users and rights, and finds who can destroy something without writ. The result lists what

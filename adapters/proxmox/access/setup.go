@@ -218,10 +218,10 @@ type Step struct {
 	Command      string
 	Method, Path string // below the API's root
 	Params       url.Values
-	// Password is the new user whose password the call takes in the parameter password. Such a call replaces the
-	// previous step, which makes the user.
+	// Password names the new user whose password goes into the call's "password" parameter. Such a call replaces the previous
+	// step, which creates the user.
 	Password string
-	// Token is the new token whose secret the answer has in value.
+	// Token names the new token. The host returns its secret in the "value" field.
 	Token string
 }
 

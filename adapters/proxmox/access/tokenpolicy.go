@@ -178,7 +178,7 @@ func (a *Administrator) temporaryToken(
 	}
 	undo := []Step{RemoveToken(owner, name)}
 	token := TemporaryToken{ID: id, Secret: api.Secret(made.Value), Remove: func() {
-		// Also after an interrupt.
+		// The cleanup also runs after an interrupt.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
 		for _, step := range undo {

@@ -13,7 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 )
 
-// ticketAge is when a new ticket is requested. The host's are valid for two hours.
+// ticketAge is the age at which a ticket is replaced. The host's tickets are valid for two hours.
 const ticketAge = 90 * time.Minute
 
 // ServiceUser is the user that owns the attempts' tokens. It logs in with a password, as an API token can't make

@@ -39,8 +39,7 @@ func newPools(o Options, address string) pools {
 		conf = o.TLSAt(address)
 	}
 	p := pools{newTransport(conf.Clone(), o.Dial, readConnect), newTransport(conf.Clone(), o.Dial, launchConnect)}
-	// On a used connection that has died, a request may be lost or not. One that changes something gets a new
-	// connection.
+	// If a reused connection has died, it is unknown whether the request arrived. So each write gets a new connection.
 	p.writes.DisableKeepAlives = true
 	return p
 }

@@ -42,7 +42,7 @@ func (c *Credential) setOn(h http.Header) {
 // RootUser is the only user who may wipe disks, and only without a token.
 const RootUser = "root@pam"
 
-// isTicketOf reports whether it is a user's ticket.
+// isTicketOf reports whether the credential is a ticket of the given user.
 func (c *Credential) isTicketOf(user string) bool { return c != nil && c.ticket != "" && c.ID == user }
 
 // LogIn logs a user in.

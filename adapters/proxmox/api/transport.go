@@ -133,8 +133,8 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 		return fail(false, err)
 	}
 	if !x.used.CompareAndSwap(false, true) {
-		// The first request was sent and the caller knows of only one, so this must not count as proof that nothing
-		// was.
+		// The first request was sent, and the caller knows of only one. So this error must not count as proof that nothing was
+		// sent.
 		return fail(true, errors.New("refused: the call's one request was already sent"))
 	}
 

@@ -28,8 +28,9 @@ type Attempt struct {
 
 	Token attemptToken
 
-	// recheck holds the reads before a write to the guest's configuration, which sends the digest that they show. A destroy from the
-	// recycle bin reads that after its token has got its privilege. Marking a guest continues the op's look. Nil for other launches.
+	// recheck holds the reads that precede a write to the guest's configuration. The write sends the digest from those reads. A
+	// destroy from the recycle bin reads after its token has got its privilege. Marking a guest continues the op's look. The
+	// field is nil for other launches.
 	recheck *host.Look
 }
 

@@ -208,7 +208,7 @@ func onlyUnprotected(ctx context.Context, p *Probe, now op.Observed) (bool, erro
 	return p.endedJustNow(ctx)
 }
 
-// changedGuest decides about a guest that may not be as it was announced. Lacks says which snapshots may be gone.
+// changedGuest decides about a guest that may not be as it was announced. The argument lacks says which snapshots may be gone.
 func changedGuest(p *Probe, quorate bool, reasons []string, lacks op.Obstacle) host.Finding {
 	if lacks.Exists() {
 		reasons = append(reasons, lacks.String())

@@ -163,7 +163,7 @@ func setBool(q url.Values, name string, value *bool) {
 	}
 }
 
-// observeGuest is for classes that only concern the guest itself.
+// observeGuest observes the target of a class that only concerns the guest itself.
 func observeGuest(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	return h.ReadGuest(ctx, a.Intent.Target)
 }

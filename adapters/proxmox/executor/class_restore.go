@@ -122,7 +122,8 @@ const (
 	// archiveTimeout limits the retries for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
 	archiveTimeout = 15 * time.Second
 	archivePause   = time.Second
-	// targetsTimeout does the same for the storages. It allows for a node's list that waits for two silent NFS shares.
+	// targetsTimeout is like archiveTimeout, but applies to the storages. It allows for a node's list that waits for two silent
+	// NFS shares.
 	targetsTimeout = 24 * time.Second
 )
 

@@ -177,8 +177,8 @@ func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 	return nil
 }
 
-// sameAs compares a volume with an earlier look at it. Where the size varies, the time has to do: the host activates a qcow2
-// image before it removes it (pve-storage LVMPlugin.pm#free_image), so the image has another size after a failure.
+// sameAs compares a volume with an earlier look at it. Where the size varies, only the time is compared: the host activates a
+// qcow2 image before it removes it (pve-storage LVMPlugin.pm#free_image), so the image has another size after a failure.
 func sameAs(now, before *op.VolumeSeen) bool {
 	timeSuffices := inventory.SizeVaries(now.ID) && now.CTime != 0
 	sameSize := op.SizesMatch(now.ID, now.Size, before.Size) || timeSuffices

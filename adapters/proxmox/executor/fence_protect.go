@@ -70,8 +70,8 @@ func (f *fencing) protect(ctx context.Context) bool {
 	return false
 }
 
-// isProtected reports whether the protection in a configuration is in force. It records that, and whether it is the
-// recorded write's: nothing else in the configuration has changed since that was planned. A protection that a person set
+// isProtected reports whether the protection in a configuration is in force. It records the protection, and attributes it to the
+// recorded write if nothing else in the configuration has changed since that write was planned. A protection that a person set
 // instead looks the same, so it counts as the person's unless the write may have been sent.
 func (f *fencing) isProtected(ctx context.Context, config *inventory.GuestConfig) bool {
 	if !f.inForce(ctx, config.Seen.Node) {

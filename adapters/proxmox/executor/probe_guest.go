@@ -17,7 +17,7 @@ type guestResult struct {
 	Now         op.Observed
 	Gone        string // why the guest is gone, or ""
 	taskOutcome string // the task's end, for people
-	// Killed: the task's worker was killed or interrupted, so its exit status doesn't show how far it got.
+	// Killed means that the task's worker was killed or interrupted, so its exit status doesn't show how far it got.
 	Killed bool
 	// leftover is why a killed worker may have left a running process.
 	leftover op.Obstacle

@@ -46,11 +46,11 @@ type Trust struct {
 	mu        sync.Mutex // guards the fields below; the maps are by address
 	rules     *Rules
 	vouched   map[string]string // fingerprints that replace those of the record
-	confirmed map[string]string // fingerprints that the caller of Confirm answers for
+	confirmed map[string]string // fingerprints that the caller of Confirm has verified
 	refused   map[string][]*x509.Certificate
 
 	asking sync.Mutex           // lets one handshake at a time ask other nodes, and guards the field below
-	asked  map[string]time.Time // when they were last asked in vain, by address and fingerprint
+	asked  map[string]time.Time // when other nodes last failed to vouch, by address and fingerprint
 }
 
 // New returns a Trust. It reads nothing until it is used.
@@ -94,7 +94,7 @@ func (t *Trust) TLSAt(address string) *tls.Config {
 	})
 }
 
-// Check returns why the node at an address may show a chain, or an *UntrustedError. It may ask other nodes.
+// Check returns the basis for trusting the chain of the node at an address, or an *UntrustedError. It may ask other nodes.
 func (t *Trust) Check(address string, chain []*x509.Certificate) (Basis, error) {
 	basis, refusal := t.known(address, chain)
 	if refusal != nil && refusal.Follows {

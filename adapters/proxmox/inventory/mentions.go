@@ -115,8 +115,7 @@ func (cl *Cluster) shareRead(ctx context.Context, g Placement, path string, sinc
 	}
 }
 
-// join returns a read that began at the given time or later. If it is the caller's own, the
-// caller must carry it out.
+// join returns a read that began at the given time or later. If mine is true, the read is new, and the caller must carry it out.
 func (c *configReads) join(path string, since time.Time) (r *configRead, mine bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -43,7 +43,7 @@ type nodeStarts struct {
 type start struct {
 	upid string
 	at   time.Time
-	// onNode is the date in its id, by the node's clock.
+	// onNode is the date in the task's id, by the node's clock.
 	onNode time.Time
 }
 

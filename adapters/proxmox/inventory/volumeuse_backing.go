@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A storage can be compared with others.
+// A storage wraps a Storage so that it can be compared with others.
 type storage struct{ Storage }
 
 // A relation is how the backing storages of two storages relate, by their definitions.

@@ -43,7 +43,7 @@ func (r Reference) IsDetached() bool { return detachedKey.MatchString(r.where) }
 
 var detachedKey = regexp.MustCompile(`^unused\d+$`)
 
-// A referenceSearch is for guests that refer to something.
+// A referenceSearch looks for guests that refer to something.
 type referenceSearch struct {
 	ignored *op.Guest // its references don't count, so it isn't read
 
@@ -53,7 +53,7 @@ type referenceSearch struct {
 	owners         []int    // also search the snapshots of these guests
 	raw            bool     // also search raw LXC options, which takes another read
 	interfaces     bool     // search network interfaces, and nothing else
-	skipUnreadable bool     // and return those guests
+	skipUnreadable bool     // skip unreadable guests, and return them
 }
 
 func (s referenceSearch) needs(node string) bool {
@@ -191,8 +191,8 @@ type runningSearch struct {
 	referenceSearch
 
 	host   *Cluster
-	began  time.Time // reads of other searches since then count
-	shared time.Time // and since then, if they show that a guest refers to nothing that is searched for
+	began  time.Time // reads that other searches have made since then can be reused
+	shared time.Time // like began, but only for reads that show no matching reference
 
 	mu      sync.Mutex
 	found   []Reference     // guarded by mu

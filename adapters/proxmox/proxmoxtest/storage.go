@@ -39,11 +39,11 @@ var (
 	ThinPool = op.Pool{Kind: op.LVMThin, Name: "data", VolumeGroup: "vg2"}
 	DirPool  = op.Pool{Kind: op.Directory, Name: "big"}
 	AllPools = []op.Pool{ZFSPool, LVMPool, ThinPool, DirPool}
-	// TaskOf has the type and id of the task that removes each.
+	// TaskOf maps each pool to the type and id of the task that removes it.
 	TaskOf = map[op.Pool]string{
 		ZFSPool: "zfsremove:tank", LVMPool: "lvmremove:vg1", ThinPool: "lvmthinremove:vg2-data", DirPool: "dirremove:big",
 	}
-	// StorageOn has a storage on each.
+	// StorageOn maps each pool to a storage on it.
 	StorageOn = map[op.Pool]pvesim.Storage{
 		ZFSPool:  {ID: "on-tank", Type: "zfspool", Pool: "tank/vms", Content: []string{"images"}},
 		LVMPool:  {ID: "on-vg1", Type: "lvm", VG: "vg1", Content: []string{"images"}},
