@@ -154,7 +154,7 @@ func (g *Gateway) possibleOwners(ctx context.Context, a call.Attachment) (vmids 
 	return slices.Compact(vmids)
 }
 
-// leadsToDiskOf decides by the check for disks in use.
+// leadsToDiskOf reports whether an attachment leads to one of a guest's disks. It relies on the check for disks in use.
 func (g *Gateway) leadsToDiskOf(ctx context.Context, a call.Attachment, owner *bin.Guest) (bool, error) {
 	var disks []string
 	for _, d := range owner.Order.Disks {

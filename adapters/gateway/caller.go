@@ -79,7 +79,7 @@ func (c *Callers) Identify(ctx context.Context, r *http.Request) (Caller, error)
 	return c.identify(ctx, r, r.Method != http.MethodGet && !call.Uploads(r))
 }
 
-// Recognize is Identify for a write that the host is about to check itself. It asks the host less often.
+// Recognize is like Identify, but asks the host less often. Use it for a write that the host is about to check itself.
 func (c *Callers) Recognize(ctx context.Context, r *http.Request) (Caller, error) {
 	return c.identify(ctx, r, false)
 }

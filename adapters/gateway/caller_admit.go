@@ -40,7 +40,8 @@ func numbersIn(c call.Call, param string) []string {
 	return strings.FieldsFunc(c.Params.Get(param), func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// admit reports whether the caller has the rights for which the gateway acts on a verdict. If not, it has answered.
+// admit reports whether the caller has the rights that the gateway requires before it acts on a verdict. If not, admit has
+// already answered the request.
 func (g *Gateway) admit(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict) bool {
 	if len(v.Many) > 0 && len(v.Many) <= shortList {
 		return true // orderOne checks each guest, and the call goes on for those that the caller may shut down

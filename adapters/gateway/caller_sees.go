@@ -21,8 +21,8 @@ func (g *Gateway) seesJobs(r *http.Request) bool {
 	return sees
 }
 
-// callerFor returns the caller of an order that other guests can stand in the way of. The host is only asked if they do. That can be
-// while the order is being prepared, shortly after the call has its answer.
+// callerFor returns the caller of an order that other guests can block. The host is only asked if they do block it. That can
+// happen while the order is being prepared, shortly after the call was answered.
 func (g *Gateway) callerFor(r *http.Request, who Caller) orders.Caller {
 	by, later := orderCaller(r, who), r.Clone(context.WithoutCancel(r.Context()))
 	by.Limited = sync.OnceValue(func() bool { return !g.seesAllGuests(later) })

@@ -30,7 +30,7 @@ func (c *Callers) SessionOf(r *http.Request) (Session, error) {
 type SessionResponse struct {
 	Status int    `json:"-"`
 	Reason string `json:"-"`
-	// FromAPI: the body was the API's JSON, with the members below.
+	// FromAPI means that the body was the API's JSON, with the members below.
 	FromAPI bool              `json:"-"`
 	Data    json.RawMessage   `json:"data"`
 	Message string            `json:"message"`

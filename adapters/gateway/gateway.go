@@ -47,7 +47,7 @@ type Config struct {
 	Detach func(ctx context.Context, call keeper.Detach) (sent bool, err error)
 	// LeadsToDisk reports whether a volume id or path, as a guest on a node has it, leads to one of the disks on another node.
 	LeadsToDisk func(ctx context.Context, node, spelling, disksNode string, disks []string) (bool, error)
-	// VMIDs returns those of all guests.
+	// VMIDs returns the numbers of all guests.
 	VMIDs func(ctx context.Context) (map[int]bool, error)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
 	RunningContainers func(ctx context.Context, node string, vmids []int) ([]op.Target, error)

@@ -22,7 +22,7 @@ const (
 	givenFor = time.Minute
 	// mostTried is the maximum number of VMIDs that the host is asked about, one after the other.
 	mostTried = 200
-	// mostUsedBefore is the same for VMIDs that the host has recorded as used. Those come in long runs.
+	// mostUsedBefore is like mostTried, but counts VMIDs that the host has recorded as used. Those come in long runs.
 	mostUsedBefore = 2000
 )
 

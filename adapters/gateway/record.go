@@ -112,7 +112,7 @@ func resultOf(a HostAnswer) change.Result {
 func (g *Gateway) settings(r *http.Request, c call.Call) map[string]string {
 	ctx, cancel := context.WithTimeout(r.Context(), g.recordTime())
 	defer cancel()
-	old, _ := g.readSettings(r.WithContext(ctx), c.Path) // the record does without them
+	old, _ := g.readSettings(r.WithContext(ctx), c.Path) // the change is recorded even without old values
 	return old
 }
 

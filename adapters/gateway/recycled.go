@@ -27,7 +27,7 @@ import (
 //
 // Only replies are filtered. A guest stays in its pool, because pools decide the policy's scope.
 
-// readBin returns the guests in the recycle bin, or those that it knew last. It only fails if they have been unknown since the start.
+// readBin returns the guests in the recycle bin, or the last known list. It only fails if no list was known since the start.
 func (g *Gateway) readBin(ctx context.Context) (map[int]*bin.Guest, error) {
 	if g.cfg.Recycled == nil {
 		return map[int]*bin.Guest{}, nil

@@ -342,7 +342,7 @@ func inScope(c call.Call, node string, u UPID) bool {
 	return onNode && ofGuest && intParam(c, "since", began) <= began && began <= intParam(c, "until", began)
 }
 
-// reword makes a row say more to people than a task of the host could. Tools get the row as it is.
+// reword gives people more detail in a row than a task of the host could. Tools get the row unchanged.
 func (g *Gateway) reword(ctx context.Context, row *taskRow, t orders.Task) {
 	if title := t.Order.Intent.Params.CallTitle(); title != "" {
 		row.Type, row.ID = notInTitles.ReplaceAllString(title, " "), "" // the page shows a type that it doesn't know as it is

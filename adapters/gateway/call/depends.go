@@ -27,9 +27,10 @@ type Host interface {
 	RunningContainers(node string, vmids []int) ([]op.Target, error)
 	// MayReboot reports whether the caller may reboot a guest without approval.
 	MayReboot(guest op.Target) (bool, error)
-	// MayStop is the same for a stop.
+	// MayStop reports whether the caller may stop a guest without approval.
 	MayStop(guest op.Target) (bool, error)
-	// MayShutDown is the same for a shutdown that ends in a stop after its timeout, as HA's does. It is false for a free VMID.
+	// MayShutDown is like MayStop, but checks a shutdown that ends in a stop after its timeout, as HA's does. It is false for a
+	// free VMID.
 	MayShutDown(vmid int) (bool, error)
 	// BulkGuests returns the listed guests, or without a list all guests, sorted.
 	BulkGuests(listed []int) ([]op.Observed, error)

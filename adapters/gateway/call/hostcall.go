@@ -11,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// hostCall is for calls that people can approve as they are. restarted lists the containers that a bulk migration restarts.
-// The gateway adds the caller, the other old values, and a node if the path has none.
+// hostCall judges a call that people can approve as it is. restarted lists the containers that a bulk migration restarts. The
+// gateway adds the caller, the other old values, and a node if the path has none.
 func (m matched) hostCall(restarted ...int) Verdict {
 	form := url.Values{}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
@@ -90,7 +90,7 @@ var plainSettings = []string{
 	"server", "smbversion", "subdir", "target-digest", "username",
 }
 
-// cephSettings are the same for the dialog of a Ceph pool.
+// cephSettings are like plainSettings, but belong to the dialog of a Ceph pool.
 var cephSettings = []string{"application", "crush_rule", "pg_autoscale_mode", "target_size"}
 
 func isNodeCommand(command string) bool { return command == "reboot" || command == "shutdown" }

@@ -63,7 +63,7 @@ func (m matched) on(name string) bool { return m.Params.Has(name) && m.Params.Ge
 
 func passes(matched) Verdict { return Verdict{Kind: Passes} }
 
-// refused is for calls that can do harm and that no op can replace. why also says what to do instead.
+// refused returns the rule for calls that can do harm and that no op can replace. why also says what to do instead.
 func refused(why string) rule {
 	return func(matched) Verdict { return refuse("%s", why) }
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// asOp is for calls that become ops of a class. It parses a call with the template of the class's own request.
+// asOp returns the rule for calls that become ops of a class. The rule parses a call with the template of the class's own
+// request.
 func asOp(c op.Class) rule {
 	return func(m matched) Verdict {
 		in, err := m.intent(c)

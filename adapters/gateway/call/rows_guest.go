@@ -122,8 +122,9 @@ func createsVM(m matched) Verdict {
 	return asOp(op.RestoreOverwrite)(m)
 }
 
-// createsContainer is the same for containers. Without restore=1, the host refuses VMIDs in use, even with force. But it
-// unpacks the template into any volume that rootfs names, even another guest's (pve-container API2/LXC.pm#create_vm).
+// createsContainer judges the creation of a container, which becomes an order if it replaces a guest. Without restore=1, the host
+// refuses VMIDs in use, even with force. But it unpacks the template into any volume that rootfs names, even another guest's
+// (pve-container API2/LXC.pm#create_vm).
 func createsContainer(m matched) Verdict {
 	switch rootfs := m.Params.Get("rootfs"); {
 	case m.on("force") && m.on("restore"):
@@ -158,7 +159,7 @@ func clones(m matched) Verdict {
 	return m.makes(op.QEMU, "newid", node)
 }
 
-// makes is for calls that create a guest. The caller must choose the VMID, because the host would reuse one at once.
+// makes judges a call that creates a guest. The caller must choose the VMID, because the host would reuse one at once.
 func (m matched) makes(t op.GuestType, param, node string) Verdict {
 	if !m.Params.Has(param) {
 		return refuse("%s: missing: choose a free number", param)

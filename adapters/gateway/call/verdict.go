@@ -17,7 +17,8 @@ type Verdict struct {
 	// Many are the guests of a call that orders the same operation for each. The intent then names no guest, but can name the
 	// node on which they must be.
 	Many []int
-	// Prunes: the call orders that operation for each backup that the host would prune. The intent then names only the node.
+	// Prunes means that the call orders the same operation for each backup that the host would prune. The intent then names only
+	// the node.
 	Prunes bool
 	// PassesIf are conditions under which the call passes after all. Checking them takes the host and the client's record.
 	// Without any, Kind is final.
@@ -56,9 +57,9 @@ func (k Kind) String() string {
 type Making struct {
 	Node  string // where the guest will be
 	Guest op.Guest
-	// NewDisks: the call also creates all disks of the guest, and doesn't start it.
+	// NewDisks means that the call also creates all disks of the guest, and doesn't start it.
 	NewDisks bool
-	// Live: the guest runs while its disks are being restored.
+	// Live means that the guest runs while its disks are being restored.
 	Live bool
 }
 
