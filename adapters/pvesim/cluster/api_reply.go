@@ -32,7 +32,7 @@ func (c *Call) FailStatus(status int, text string) {
 	c.failBody(status, text, map[string]any{"data": nil, "message": text + "\n"})
 }
 
-// failPlainMessage is for errors whose message doesn't end in a newline.
+// failPlainMessage answers with an error whose message doesn't end in a newline.
 func (c *Call) failPlainMessage(status int, text string) {
 	c.failBody(status, text, map[string]any{"data": nil, "message": text})
 }

@@ -44,7 +44,7 @@ const (
 	GuestKept     EffectKind = "guest-kept"
 )
 
-// works lists the types of tasks whose purpose an effect is.
+// works maps each effect to the types of tasks that are meant to cause it.
 var works = map[EffectKind][]string{
 	GuestDestroyed:  {"qmdestroy", "vzdestroy"},
 	GuestStopped:    {"qmstop", "vzstop", "qmshutdown", "vzshutdown", "qmreboot", "vzreboot", "qmsuspend"},

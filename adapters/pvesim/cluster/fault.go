@@ -48,7 +48,7 @@ const (
 	TaskKill FaultKind = "task-kill"
 	// TaskForget removes every trace of the task once it has ended.
 	TaskForget FaultKind = "task-forget"
-	// VolumeStuck makes it fail with Text to free a volume that matches Volume.
+	// VolumeStuck keeps a volume that matches Volume from being freed. The error is Text.
 	VolumeStuck FaultKind = "volume-stuck"
 	// VolumeBusy keeps a volume that matches Volume open. It can't be removed then, but its snapshots can.
 	VolumeBusy FaultKind = "volume-busy"

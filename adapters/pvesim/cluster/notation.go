@@ -68,7 +68,7 @@ func FormatSize(size int64) string {
 	return strconv.FormatInt(size, 10)
 }
 
-// ParseSize parses the result of Size, and returns 0 for anything else.
+// ParseSize parses the result of FormatSize, and returns 0 for anything else.
 func ParseSize(text string) int64 {
 	shift := 0
 	switch {

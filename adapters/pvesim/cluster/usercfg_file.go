@@ -151,7 +151,7 @@ func (t *Token) line() string {
 	return "token:" + t.ID + ":" + strconv.FormatInt(t.Expire, 10) + ":" + strconv.Itoa(Flag(t.Privsep)) + ":" + escape(t.Comment) + ":\n"
 }
 
-// linesOf returns the lines that contain who. The file has none for root@pam.
+// linesOf returns the lines that name a user, token or group. The file has none for root@pam.
 func linesOf(path, who string, roles map[string]bool) []aclLine {
 	if who == RootUser {
 		return nil

@@ -11,7 +11,7 @@ import (
 
 // Guests holds the guests of all nodes.
 type Guests struct {
-	// Restore answers a request to make a guest from a backup. Package backup sets it.
+	// Restore answers a request to make a guest from a backup. NewBackups sets it.
 	Restore func(c *cluster.Call, kind cluster.GuestKind)
 
 	cluster  *cluster.Cluster

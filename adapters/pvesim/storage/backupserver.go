@@ -4,15 +4,15 @@ import "time"
 
 // BackupServer is the condition of the Proxmox Backup Server behind a storage.
 type BackupServer struct {
-	// Silent: the server doesn't answer, as if it were switched off.
+	// Silent means that the server doesn't answer, as if it were switched off.
 	Silent bool `json:"silent,omitempty"`
-	// Hanging: the server answers, but its datastore's lists don't end.
+	// Hanging means that the server answers, but its datastore's lists don't end.
 	Hanging bool `json:"hanging,omitempty"`
-	// NoPrune: the storage's token lacks the right to prune.
+	// NoPrune means that the storage's token lacks the right to prune.
 	NoPrune bool `json:"no_prune,omitempty"`
 	// PerBackup is how long a list takes for each of its backups.
 	PerBackup time.Duration `json:"per_backup,omitempty"` // nanoseconds
-	// PerRead is how long each list takes besides, and each read of a backup's configuration.
+	// PerRead is the fixed time that each list takes on top of PerBackup. Reading a backup's configuration takes that long, too.
 	PerRead time.Duration `json:"per_read,omitempty"` // nanoseconds
 }
 

@@ -201,7 +201,7 @@ func (s *Storages) FreeAsRoot(n *cluster.Node, volid string, owner int) {
 	s.tasks.Spawn(n, "imgdel", strconv.Itoa(owner)+"@"+store, "root@pam", s.deletionStages(store, volid)...)
 }
 
-// FreeWithoutCaller is [Storages.FreeAsRoot] for a caller that is killed meanwhile. The task's log doesn't name the volume.
+// FreeWithoutCaller is like [Storages.FreeAsRoot], but the caller is killed meanwhile. The task's log doesn't name the volume.
 func (s *Storages) FreeWithoutCaller(n *cluster.Node, volid string, owner int) {
 	broken := cluster.Instant(cluster.StageFree+"0", 0, func(t *cluster.Task) string {
 		t.BreakPipe()

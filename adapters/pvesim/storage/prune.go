@@ -16,7 +16,7 @@ func (s *Storages) PruneBackups(t *cluster.Task, store, keep string, vmid int) (
 	return s.pruneOfType(t, store, keep, vmid, "")
 }
 
-// pruneOfType is PruneBackups for one type of guests, or for both if the type is empty.
+// pruneOfType is like PruneBackups, but only prunes the backups of one guest type. An empty type means both.
 func (s *Storages) pruneOfType(t *cluster.Task, store, keep string, vmid int, guests string) (removed []string) {
 	st := s.Stores[store]
 	for _, v := range outdated(st.VolumesOn(t.Node, vmid), keep) {

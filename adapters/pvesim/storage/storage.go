@@ -77,7 +77,7 @@ type Storage struct {
 	backing     string // identifies the backend
 	ClusterWide bool   // the same on all nodes
 	PercentUsed int64  // 0: the same amount as on a fresh node
-	// ListedUntil is how long the cluster's list calls it available, even if it is off.
+	// ListedUntil is the time until which the cluster lists the storage as available, even if it is off.
 	ListedUntil time.Time
 }
 
