@@ -31,7 +31,7 @@ type Folder struct{ dir string }
 // At returns the record in a folder. Without a folder, it is empty.
 func At(dir string) Folder { return Folder{dir} }
 
-// A Line is an entry in its place. If the line can't be read, the entry is empty: audits report that.
+// A Line is an entry with its position. If the line can't be read, the entry is empty: audits report that.
 type Line struct {
 	change.Entry
 
@@ -118,7 +118,7 @@ func (f Folder) forwards(ctx context.Context, from change.Position) iter.Seq2[ra
 	return func(yield func(rawLine, error) bool) {
 		for begin := change.Position(-1); begin < from; {
 			begin = from
-			files, err := f.files() // again after the newest one: before the next one begins, it can get more lines
+			files, err := f.files() // list again after the newest file, which can grow until the next one begins
 			if err != nil {
 				yield(rawLine{}, err)
 				return
@@ -241,7 +241,7 @@ func (d dayFile) size() (change.Position, error) {
 	return change.Position(info.Size()), nil
 }
 
-// between returns the part of the record with all changes of a time. Zero times don't limit it.
+// between returns the part of the record with all changes in a period. A zero time sets no limit.
 func (f Folder) between(from, until time.Time) (first, end change.Position, err error) {
 	files, err := f.files()
 	first = math.MaxInt64

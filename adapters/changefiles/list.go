@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/change"
 )
 
-// What one page examines, in 100 to 200 ms. A rare filter gets several short pages.
+// These limit the work for one page to 100 to 200 ms. A filter that rarely matches gets several short pages.
 const (
 	maxWork   = 100_000 // lines of usual length that are only looked at
 	parseWork = 10      // for a line that is parsed
@@ -122,7 +122,7 @@ func changeOf(l Line, results *results, running func(id string) bool) (c change.
 	return c, true, nil
 }
 
-// How lines begin.
+// These prefixes identify the kind of a line.
 var (
 	beganPrefix  = []byte(`{"kind":"start",`)
 	callPrefix   = []byte(`{"kind":"call",`)
@@ -140,7 +140,7 @@ func idIn(line []byte) string {
 // results finds the results of calls.
 type results struct {
 	found map[string]rawLine // by the id of their calls
-	// complete: a service began to record after the calls that are looked for, so there are no further results.
+	// complete means that there are no further results, because a service began to record after the calls in question.
 	complete bool
 	next     func() (rawLine, error, bool) // returns the lines after those that were examined
 }

@@ -54,7 +54,7 @@ type Recorder struct {
 	grown   chan struct{}   // closed when end changes
 }
 
-// waiting is an entry that isn't written yet. Without a kind, it only reports that all earlier ones are.
+// waiting is an entry that isn't written yet. An entry without a kind only reports that all earlier ones are written.
 type waiting struct {
 	change.Entry
 
@@ -289,7 +289,7 @@ func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, n
 	}
 }
 
-// Close records what is waiting, and ends.
+// Close writes the queued entries, and stops the recorder.
 func (r *Recorder) Close() error {
 	r.endMinute(true)
 	r.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"github.com/writ-pve/writ/domain/change"
 )
 
-// How many refusals a minute get their own lines. Failed sign-ins have their own limit, so that strangers can't hide what
-// users try.
+// These limit how many refusals per minute get their own lines. Failed sign-ins have their own limit, so that strangers can't
+// hide what users try.
 const (
 	maxRefusals = 30
 	maxSignIns  = 10

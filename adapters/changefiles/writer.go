@@ -225,8 +225,8 @@ func (w *writer) repair(now time.Time) error {
 	return errors.Join(w.file.Truncate(w.end.Offset()), w.file.Sync())
 }
 
-// expire deletes the oldest days, and adds up the others. While a service records, each day gets a file. So it counts days with
-// files: by a clock that is ahead, all would be too old.
+// expire deletes the files of the oldest days, and adds up the sizes of the others. While a service records, each day gets a
+// file. So expire counts the days that have files: by date, a clock that is ahead would make all files look too old.
 func (w *writer) expire() error {
 	files, err := w.files()
 	if err != nil {

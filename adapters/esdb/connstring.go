@@ -18,14 +18,14 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// schemes maps those of connection strings to the parser's.
+// schemes maps each scheme of a connection string to the scheme that the parser knows.
 var schemes = map[string]string{
 	"esdb": "esdb", "esdb+discover": "esdb+discover", "kurrentdb": "esdb", "kurrentdb+discover": "esdb+discover",
 }
 
-// settings lists the supported connection settings, in lower case. The parser only logs unknown ones,
-// but a misspelt tlsCAFile must be an error. Those that are false are documented by other clients, and
-// do nothing here: one names the connection in logs, the other says how errors are reported.
+// settings lists the supported connection settings, in lower case. The parser only logs unknown ones, but a misspelt tlsCAFile
+// must be an error. Settings that map to false are documented by other clients, and do nothing here: one names the connection in
+// logs, the other says how errors are reported.
 var settings = map[string]bool{
 	"connectionname": false, "throwonappendfailure": false,
 	"tls": true, "tlscafile": true, "tlsverifycert": true, "usercertfile": true, "userkeyfile": true,

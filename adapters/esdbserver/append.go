@@ -18,7 +18,7 @@ const (
 	// drainBytes is how much of a rejected append the server reads before it cuts the call off.
 	// It reads on because the Go client reports the status only if it could send everything.
 	drainBytes = 64 << 20
-	// anonymousDrainBytes is the same for unauthenticated clients.
+	// anonymousDrainBytes replaces drainBytes for unauthenticated clients.
 	anonymousDrainBytes = 2 << 20
 	// maxAppendBytes is the protocol's limit for an append, which counts types twice. The store's
 	// own limit, for data and metadata, is lower.

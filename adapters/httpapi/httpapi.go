@@ -249,7 +249,7 @@ func holdsNull(v any) bool {
 	return false
 }
 
-// RecoveryWithoutHost is Recovery for metrics. It uses the host's last answers.
+// RecoveryWithoutHost is like Recovery, but uses the host's last answers. Metrics call it.
 func (a *API) RecoveryWithoutHost(ctx context.Context) (ops.Recovery, error) {
 	return a.lastRecovery(ctx)
 }

@@ -57,7 +57,7 @@ func (a *API) SocketServer() *http.Server {
 	return srv
 }
 
-// ServeSocket is Serve for a SocketServer.
+// ServeSocket is like Serve, but takes a SocketServer.
 func (a *API) ServeSocket(srv *http.Server, l net.Listener) error {
 	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve the socket: %w", err)

@@ -22,7 +22,7 @@ const (
 	discordMost = 2000
 	// chatMost is how long Slack wants messages to be. Rocket.Chat and Mattermost allow more.
 	chatMost = 4000
-	// ntfyMost is just below ntfy's limit for a message, from which on it is an attachment.
+	// ntfyMost is just below the size at which ntfy turns a message into an attachment.
 	ntfyMost = 4000
 	// ntfyTitleMost is below ntfy's limit for a title, which leaves room for the message.
 	ntfyTitleMost = 500

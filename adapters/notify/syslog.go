@@ -183,7 +183,7 @@ func (s *syslog) frame(frames []byte, e notice.Event) ([]byte, error) {
 	return append(frames, strconv.Itoa(len(message))+" "+message...), nil
 }
 
-// severity returns that of RFC 5424: critical, warning or notice.
+// severity returns an event's severity according to RFC 5424: critical, warning or notice.
 func severity(e notice.Event) int {
 	switch {
 	case e.Kind == notice.AlarmEvent:

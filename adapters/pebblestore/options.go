@@ -131,7 +131,7 @@ func pebbleOptions(o Options, g *failstop.FS) *pebble.Options {
 	return p
 }
 
-// readTables returns the options for reading the tables that pebble writes.
+// readerOptions returns the options for reading the tables that pebble writes.
 func readerOptions(o Options) sstable.ReaderOptions {
 	p := pebbleOptions(o, failstop.New(o.FS, ""))
 	p.EnsureDefaults()

@@ -1,7 +1,7 @@
 // Package webpage holds the files of the web page, and serves them under headers that let a
 // browser run nothing else.
 //
-// The page is one document: where one is in it stands behind the #, which no server is sent.
+// The page is a single document. The current view is in the URL's fragment, which browsers never send to a server.
 // Everything in static/ is served, index.html at / and all else below /assets/. A page
 // gets no rights here: what it shows and does goes through the service's API.
 //
@@ -26,8 +26,8 @@ import (
 //go:embed static
 var static embed.FS
 
-// contentTypes are by file name extension. The system's own table is not asked: it differs
-// between machines, and a script of a wrong type is not run.
+// contentTypes maps file name extensions to content types. The system's own table isn't used: it differs between machines, and
+// browsers don't run a script that has the wrong type.
 var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
 	".json": "application/json", ".webmanifest": "application/manifest+json", ".txt": "text/plain; charset=utf-8",
@@ -36,8 +36,8 @@ var contentTypes = map[string]string{
 
 // headers are sent with every file.
 var headers = map[string]string{
-	// Nothing from elsewhere and nothing inline; no frames, since a page in another one's frame could
-	// be clicked unseen; and no text that becomes markup or a script.
+	// The policy forbids external and inline content, and text that becomes markup or a script. It also forbids frames, because
+	// users could be tricked into clicking a page that is hidden in another site's frame.
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; font-src 'self'; " +
 		"connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
 		"require-trusted-types-for 'script'; trusted-types 'none'",

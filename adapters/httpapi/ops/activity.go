@@ -32,7 +32,7 @@ type activityInput struct {
 	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of items to return."`
 	Cursor string `query:"cursor" maxLength:"200" doc:"The value of next from the previous page. It also works with different filters."`
 
-	// Older clients don't expect that member of an item.
+	// Decisions are only listed on request, because older clients don't expect them in an item.
 	Decisions bool `query:"decisions" doc:"Also list approvals, standing orders, freezes and changes of the policy, unless kind or outcome is given."`
 }
 

@@ -34,7 +34,7 @@ func (f RowFilter) Compile(r *route.Routes) (func(nonce, name string, t Target, 
 	}, p
 }
 
-// CompileFor is Compile for a caller, who may also give the id of an attempt.
+// CompileFor is like Compile, but the caller may also give the id of an attempt.
 func (f RowFilter) CompileFor(
 	ctx context.Context, r *route.Routes,
 ) (matches func(nonce, name string, t Target, since time.Time) bool, p *route.Problem) {

@@ -244,7 +244,7 @@ func (f *feed) flush() (why departure) {
 	return f.cutOff(err)
 }
 
-// mustEnd reports why the rest of a large event must not be sent, if so.
+// mustEnd returns why the rest of a large event must not be sent, or connected if sending may continue.
 func (f *feed) mustEnd() (why departure) {
 	if f.api.Stopping.Err() != nil {
 		return leftStopping

@@ -99,8 +99,8 @@ func (f *backupFile) Write(b []byte) (int, error) {
 	return f.File.Write(b)
 }
 
-// A new log file is filled with zeros, first this far and then as far again as it has bytes, up to the length of zeros.
-// Most commands append little.
+// A new log file is first filled with this many zeros. Each later fill adds as many bytes as the file has, up to len(zeros). Most
+// commands append little.
 const firstBytes = 64 << 10
 
 var zeros [1 << 20]byte
