@@ -18,7 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
-// run is the program without its process, for tests.
+// run runs the program with the given arguments and streams, so that tests need no process.
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
 	c := &console.Console{In: in, Out: out, Err: errw, Now: time.Now}
 	root := newRootCmd(c)

@@ -36,7 +36,7 @@ func KnowsService() bool {
 // neither a token nor a certificate, but only works for root and the service's user.
 func Local(c *config.Config) (*Client, error) { return LocalAs(c, "") }
 
-// LocalAs is Local for a person of the policy. An empty name means the user who has run sudo.
+// LocalAs is like Local, but acts as a person of the policy. An empty name means the user who has run sudo.
 func LocalAs(c *config.Config, person string) (*Client, error) {
 	service, err := Flags{local: c}.Open()
 	if err == nil {
@@ -76,8 +76,8 @@ func ListensAt(c *config.Config) string {
 	return "http://" + c.Listen
 }
 
-// usesSocket reports whether to try the socket of the local service. A service without tokens and TLS
-// lets everyone on its machine in, and its users rely on being nameless there.
+// usesSocket reports whether to try the socket of the local service. A service without tokens and TLS lets everyone on its
+// machine in, and its users rely on being anonymous there.
 func (f Flags) usesSocket() bool {
 	c := f.local
 	switch {
@@ -87,7 +87,7 @@ func (f Flags) usesSocket() bool {
 		return false
 	case f.namesSudoer && f.caFile == "":
 		return true
-	case f.caFile != "": // it asks for the network, where a caller without a token would be turned away
+	case f.caFile != "": // a CA file implies the network, which would reject a caller without a token
 		return c.AuthenticatesCallers() && f.tokenFile == ""
 	}
 	return c.AuthenticatesCallers() || c.TLS.CertFile != "" || strings.HasSuffix(c.Listen, ":0")

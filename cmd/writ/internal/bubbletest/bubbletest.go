@@ -66,8 +66,8 @@ func Tick() {
 	}
 }
 
-// Ticking gives each call a moment of its own, as a real network does. Otherwise the service would take what it has read
-// during one call for fresh in the next.
+// Ticking advances the clock for each call, as a real network does. Otherwise the service would treat data from one call as fresh
+// in the next.
 func Ticking(transport http.RoundTripper) http.RoundTripper { return tickingTransport{transport} }
 
 type tickingTransport struct{ http.RoundTripper }

@@ -13,11 +13,12 @@ import (
 const (
 	whileWell    = 10 * time.Minute
 	whileFailing = 5 * time.Minute
-	// whileNew applies to a problem until its notice has been sent or not, so that the notice is never about the past.
+	// whileNew is the interval between checkups until a problem's notice is sent or skipped, so the notice is never outdated.
 	whileNew = time.Minute
 	newFor   = 2 * attention.GracePeriod
 
-	// whenAsked applies if people ask, and all was well. After a problem they get a new result: they may just have repaired it.
+	// whenAsked is the interval if people ask for a result and all was well. After a problem they get a new result, because they
+	// may just have repaired it.
 	whenAsked = 15 * time.Second
 
 	runTimeout = time.Minute
@@ -38,7 +39,7 @@ type Watch struct {
 	mu           sync.Mutex
 	last         Result
 	err          error
-	began        time.Time     // when the last checkup did; zero before the first
+	began        time.Time     // when the last checkup began; zero before the first
 	failingSince time.Time     // zero while all is well
 	doubted      bool          // other work has failed since the last checkup
 	next         chan struct{} // closed when the next checkup has ended

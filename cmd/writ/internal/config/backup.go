@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/internal/textfile"
 )
 
-// Parse is Load for a configuration that isn't at its path yet.
+// Parse is like Load, but takes the content of a configuration that isn't at its path yet.
 func Parse(path string, data []byte, environ []string) (*Config, error) {
 	text, err := textfile.DecodePlain(data)
 	if err != nil {

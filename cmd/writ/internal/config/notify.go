@@ -74,7 +74,7 @@ func (c *Config) Recipients(now func() time.Time) ([]notice.Recipient, error) {
 	return all, nil
 }
 
-// collects reports whether it is a collector.
+// collects reports whether the recipient is a collector.
 func (n Notify) collects() bool {
 	return n.Type == "syslog" || n.Type == "http-json" || n.Type == "splunk"
 }

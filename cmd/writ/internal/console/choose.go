@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Choose is Confirm for a question that has more answers. It returns "y", "n", or what was typed, in lower case.
+// Choose is like Confirm, but allows more answers. It returns "y", "n", or what was typed, in lower case.
 func (c *Console) Choose(ctx context.Context, question string) (string, error) {
 	fmt.Fprintf(c.Err, "%s [y/N] ", question)
 	line, err := untilInterrupted(ctx, func() (string, error) {

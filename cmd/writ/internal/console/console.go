@@ -133,7 +133,7 @@ func (c *Console) Show(v any, text func(w io.Writer)) error {
 	return nil
 }
 
-// ShowCheck is Show for the result of a check. Unless the check has passed, it returns ExitFailed as an error.
+// ShowCheck prints the result of a check with Show. Unless the check has passed, it returns ExitFailed as an error.
 func (c *Console) ShowCheck(v any, passed bool, text func(w io.Writer)) error {
 	if err := c.Show(v, text); err != nil || passed {
 		return err

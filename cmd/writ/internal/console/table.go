@@ -114,7 +114,7 @@ func lineWidth(widths []int) int {
 	return total
 }
 
-// narrow takes room from the widest columns until a line fits, but leaves each its least.
+// narrow shrinks the widest columns until a line fits. Each column keeps its minimum width.
 func (t *Table) narrow(widths []int, least func(column int) int) {
 	for lineWidth(widths) > t.width {
 		widest := -1

@@ -29,5 +29,5 @@ func Reason(recorded string, byPerson bool) string {
 // PlainTimes only rewords the times of a recorded text.
 func PlainTimes(recorded string) string { return text.PlainTimesIn(recorded, time.Local) }
 
-// ExactTimes is PlainTimes for evidence and tables: it keeps seconds and their fractions.
+// ExactTimes is like PlainTimes, but keeps seconds and their fractions. Evidence and tables use it.
 func ExactTimes(recorded string) string { return text.ExactTimes(recorded, time.Local) }

@@ -211,7 +211,7 @@ func (s *show) keeping(w *world, p playground) {
 	s.printf("\n%s  %s\n", s.paint(paintTitle, "Start here, and click Remove yourself:"), w.service.GatewayURL)
 }
 
-// keepingInContainer is what matters outside of the demo's container.
+// keepingInContainer explains how to use the running demo from outside its container.
 func (s *show) keepingInContainer(w *world, p playground) {
 	s.waiting()
 	s.printf("  writ() { docker compose exec -w %s -e WRIT_URL=%s -e WRIT_TOKEN_FILE=api-token %s writ \"$@\"; }\n",

@@ -96,8 +96,8 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 // Replace writes a file atomically, and keeps its mode and owner.
 func Replace(path string, data []byte) error { return replace(path, data, nil) }
 
-// ReplaceForOwnerOf is Replace for a file that the owner of other, or of its folder, must be able
-// to read. If root would make it unreadable for them, they become its owner.
+// ReplaceForOwnerOf is like Replace, but keeps the file readable for the user who owns other, or else the folder of other. If
+// root would make the file unreadable for that user, the user becomes its owner.
 func ReplaceForOwnerOf(other, path string, data []byte) error {
 	reader := Stat(other)
 	if reader == nil {

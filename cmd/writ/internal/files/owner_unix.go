@@ -73,8 +73,7 @@ func CheckOnlyRootWrites(paths ...string) error {
 	return nil
 }
 
-// giveTo is belongTo for a path. It doesn't follow links, which other users of the folder could
-// have created.
+// giveTo is like belongTo, but takes a path. It doesn't follow links, which other users of the folder could have created.
 func giveTo(path string, owner fs.FileInfo) error {
 	s, ok := owner.Sys().(*syscall.Stat_t)
 	if !ok || os.Geteuid() != 0 {

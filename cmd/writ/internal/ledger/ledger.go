@@ -115,7 +115,7 @@ const (
 	databaseRetryInterval = 2 * time.Second
 )
 
-// Await is Open for a service that may start before its database.
+// Await is like Open, but retries, because a service may start before its database.
 func Await(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, error) {
 	if !c.Store.Remote() {
 		return Open(ctx, c, log)

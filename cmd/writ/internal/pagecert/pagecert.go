@@ -24,8 +24,8 @@ import (
 
 // Files beside the configuration.
 const (
-	// CopyName holds the certificate together with its key, so that a renewal replaces both at once. The service can't
-	// Read the originals.
+	// CopyName holds the certificate together with its key, so that a renewal replaces both at once. The service can't read the
+	// originals.
 	CopyName = "certificate.pem"
 	// SourceName says where the copy comes from. Root reads what it names, so the service must not be able to write it.
 	SourceName = renewal.SourceName

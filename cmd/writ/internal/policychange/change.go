@@ -48,14 +48,14 @@ func Open(ctx context.Context, conf *config.Config, o Options) (*Change, error) 
 	return c, nil
 }
 
-// open is Against for a caller that may have failed to read the policy in force.
+// open is like Against, but the caller may have failed to read the policy in force.
 func open(path string, inForce *gate.Policy, unknown error, o Options) (*Change, error) {
 	c, err := Against(path, inForce, o)
 	switch {
 	case unknown == nil:
 		return c, err
 	case err != nil:
-		// A kept version is no way out: it may be older than the policy in force, and bring back a key.
+		// Don't fall back on a kept version: it may be older than the policy in force, and bring back a key.
 		return nil, fmt.Errorf("%w\nCorrect the file, or let writ read the policy in force, and run this command again: %w", err, unknown)
 	}
 	// Missing evidence doesn't prove that the file is in force.

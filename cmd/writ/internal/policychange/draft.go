@@ -21,7 +21,8 @@ import (
 // A draft is a policy file that differs from the policy in force. Its author may not want it loaded yet.
 
 // AgreeToDraft makes sure that the user wants the file's other edits in force too. A command calls it after it has shown the
-// effect, and before it changes anything, if it will make the service load the file. --yes is no answer, so asks is false then.
+// effect, and before it changes anything, if it will make the service load the file. --yes doesn't count as agreement, so asks is
+// false with that flag.
 func (c *Change) AgreeToDraft(ctx context.Context, con *console.Console, asks bool) error {
 	if !c.isDraft {
 		return nil

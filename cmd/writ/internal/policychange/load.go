@@ -42,7 +42,7 @@ func CheckUndoIsSafe(c *config.Config, doc gate.PolicyDocument) error {
 	return nil
 }
 
-// Inspect is ReadForStart for writ status and writ doctor.
+// Inspect runs the checks of ReadForStart, and returns the findings for writ status and writ doctor.
 func Inspect(c *config.Config, history gate.History, from leader.Provenance, now time.Time) attention.PolicyFile {
 	file, err := ReadForStart(c, history, from, now)
 	found := attention.PolicyFile{Path: c.Policy.Path, Rejected: err}

@@ -18,7 +18,7 @@ func (s *Service) attention(ctx context.Context) []attention.Entry {
 	return look{service: s, now: clock.System{}.Now(), askHost: true}.collect(ctx)
 }
 
-// attentionWithoutHost is attention for metrics and notices. It uses what the service already knows about the host.
+// attentionWithoutHost is like attention, but uses what the service already knows about the host. Metrics and notices call it.
 func (s *Service) attentionWithoutHost(ctx context.Context) []attention.Entry {
 	return look{service: s, now: clock.System{}.Now()}.collect(ctx)
 }

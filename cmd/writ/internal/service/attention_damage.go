@@ -36,7 +36,8 @@ func (l look) damage(ctx context.Context) ([]attention.Entry, error) {
 	return attention.OfDamage(ended, l.now), err
 }
 
-// isRestored reports whether the host has restored the guest of a failed op. A lost container's VMID is free, so its restore is no op.
+// isRestored reports whether the host has restored the guest of a failed op. A lost container's VMID is free, so restoring it
+// doesn't take an op.
 func (l look) isRestored(ctx context.Context, o status.Op) bool {
 	if _, known := l.service.restoredAfter.Load(o.Nonce); known || !l.askHost || o.Target.Guest == nil {
 		return known

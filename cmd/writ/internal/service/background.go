@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 )
 
-// background collects how the service's background work fares. Its zero value is ready to use.
+// background tracks the health of the service's background work. Its zero value is ready to use.
 type background struct {
 	began    time.Time
 	failures attention.Failures // of the leader's work
@@ -24,7 +24,7 @@ func (s *Service) reportTo(w attention.Work) func(error) {
 	return func(err error) {
 		if err != nil && w.NeedsHost {
 			if s.hostHealth.failing.Load() {
-				return // that explains it, and the failure would be listed for a moment when the host is back
+				return // the outage explains the failure, which would otherwise be listed briefly when the host is back
 			}
 			if watch := s.background.checkups.Load(); watch != nil {
 				watch.Doubt()

@@ -35,7 +35,7 @@ func (c collectors) changesFor(collector string, begin time.Time) notice.Source 
 	}
 }
 
-// sentChanges is a file with a collector's position in the record of changes, beside that.
+// sentChanges is a file beside the record of changes. It holds a collector's position in that record.
 type sentChanges string
 
 // Load implements notice.Progress.

@@ -234,7 +234,7 @@ func (h *httpServer) guests(ctx context.Context) ([]ops.Guest, error) {
 	return all, err
 }
 
-// describeGuest describes one of them, or returns nil if there is none with the number.
+// describeGuest describes a guest, or returns nil if no guest has the VMID.
 func (h *httpServer) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail, error) {
 	d, found, err := h.service.Host.DescribeGuest(ctx, vmid)
 	if err != nil || !found {

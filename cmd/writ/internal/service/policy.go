@@ -19,8 +19,8 @@ func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
 	return s.ReloadPolicyFile(ctx, op.Digest{})
 }
 
-// ReloadPolicyFile is ReloadPolicy for a file whose bytes have this digest. Only callers who can read the file know it,
-// and editing the file changes it.
+// ReloadPolicyFile is like ReloadPolicy, but the file's bytes must have this digest. Only callers who can read the file know the
+// digest, and editing the file changes it.
 func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate.Policy, error) {
 	if lead := s.Engine.Leadership(); !lead.Leads {
 		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.DescribeLeader())

@@ -30,7 +30,7 @@ type userConfig struct {
 	ops    eventstore.Cursor // guarded by mu; how far the ops had got at the last check
 }
 
-// watch is check for regular checks. Only ops add tokens, so it asks the host less often without them.
+// watch is the periodic form of check. Only ops add tokens, so watch asks the host less often while there are no ops.
 func (r *userConfig) watch(ctx context.Context, ops eventstore.Cursor) error {
 	r.mu.Lock()
 	if r.ops != ops {

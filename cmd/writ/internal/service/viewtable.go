@@ -42,10 +42,12 @@ type viewRow struct {
 	projection projections.Projection
 	purpose    string // for writ projections
 	replay     int
-	// neededToStart: nothing is launched until the view is complete. If it missed an op in flight, another op could get that target.
+	// neededToStart means that nothing is launched until the view is complete. If it missed an op in flight, another op could get
+	// that target.
 	neededToStart bool
-	// rebuildsItself: the view is cleared if it holds events that the ledger lacks, where any other view stops the service. That suits
-	// views that also hold the alarms or sign-ins of an old copy that ran by mistake, which must not keep the newest copy from starting.
+	// rebuildsItself means that the view is cleared if it holds events that the ledger lacks. Any other view stops the service in
+	// that case. This suits views that also hold the alarms or sign-ins of an old copy that ran by mistake. Those must not keep
+	// the newest copy from starting.
 	rebuildsItself bool
 }
 

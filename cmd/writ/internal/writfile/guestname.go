@@ -63,8 +63,8 @@ func digitsOf(name string) string {
 // maxNameless bounds the reads for guests that a list shows without a name.
 const maxNameless = 20
 
-// FindGuestOnHost is FindGuest for the host's list, whose names lag by some seconds: a new guest has none, or that of the
-// last guest with its VMID. nameOf reads a guest's current name.
+// FindGuestOnHost is like FindGuest, but searches the host's list, whose names lag by some seconds: a new guest has none, or that
+// of the last guest with its VMID. nameOf reads a guest's current name.
 func FindGuestOnHost(all []NamedGuest, given string, nameOf func(vmid int) (string, error)) (op.Guest, error) {
 	for i, g := range all {
 		if given != "" && strings.EqualFold(g.Name, given) {

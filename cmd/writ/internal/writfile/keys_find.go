@@ -24,7 +24,7 @@ func PersonalFolder() string {
 // UseFile names the file of the private key.
 func (f *KeyFlags) UseFile(path string) { f.file = path }
 
-// KeyFingerprint returns that of the named key, without asking for a passphrase. It is empty if the key can't be read.
+// KeyFingerprint returns the fingerprint of the named key, without asking for a passphrase. It is empty if the key can't be read.
 func (f KeyFlags) KeyFingerprint() string {
 	if f.agentKey != "" {
 		return cmp.Or(publicKeyIn(f.agentKey), f.agentKey)

@@ -56,8 +56,8 @@ func (f *SignatureFlags) Check(cmd *cobra.Command) error {
 	return nil
 }
 
-// Fingerprint returns that of the key that signs, without asking for a passphrase. It returns "" if
-// the key can't be read; AddTo says why.
+// Fingerprint returns the fingerprint of the key that signs, without asking for a passphrase. It returns "" if the key can't be
+// read; AddTo says why.
 func (f *SignatureFlags) Fingerprint() string {
 	if f.attach != "" {
 		line, _ := files.ReadPublicKey(f.keyPub)
@@ -70,7 +70,7 @@ func (f *SignatureFlags) Fingerprint() string {
 	return f.KeyFingerprint()
 }
 
-// FingerprintOf returns that of a private key file, without asking for a passphrase, or "" if it can't be read.
+// FingerprintOf returns the fingerprint of a private key file, without asking for a passphrase, or "" if it can't be read.
 func FingerprintOf(path string) string {
 	data, _ := files.ReadText(path, MaxKeyFileBytes)
 	signer, err := ssh.ParsePrivateKey(textfile.FirstPEM(data))
@@ -93,7 +93,7 @@ func (f *SignatureFlags) AddTo(ctx context.Context, c *console.Console, envelope
 	return signed[0], nil
 }
 
-// AddToAll is AddTo for any number of writs, which get the same signature.
+// AddToAll is like AddTo, but takes any number of writs, which get the same signature.
 func (f *SignatureFlags) AddToAll(ctx context.Context, c *console.Console, envelopes [][]byte) ([][]byte, error) {
 	if f.attach != "" {
 		return f.attachTo(envelopes)

@@ -35,7 +35,7 @@ type Signature struct {
 	Note   string `json:"note,omitempty"`
 }
 
-// CheckSignatures checks whose each signature is, and whether it counts.
+// CheckSignatures finds who made each signature, and whether the signature counts.
 func CheckSignatures(now time.Time, policy *gate.Policy, f *File) []Signature {
 	var a gate.Approvals
 	switch {

@@ -138,7 +138,7 @@ func powersText(w io.Writer, list httpapi.PowerList) {
 	}
 }
 
-// powerText returns one line for a role's approval and the same delegation, and nothing for the latter.
+// powerText describes a power. A role's approval and the matching delegation share one line, so that delegation gets no text.
 func powerText(p httpapi.Power, all []httpapi.Power) string {
 	hasTwin := slices.ContainsFunc(all, func(o httpapi.Power) bool { return o.Brief == p.Brief && o.Way != p.Way })
 	switch delegates := p.Way == "delegation"; {

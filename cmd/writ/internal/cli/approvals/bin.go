@@ -216,8 +216,8 @@ func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Gues
 	return findAmong(ctx, c, waiting, name)
 }
 
-// listWaitingFor is listWaiting for a search. The host also knows which guest has a VMID, so VMIDs needn't wait for lists whose
-// views are being built.
+// listWaitingFor lists the waiting guests for a search by name or VMID. The host also knows which guest has a VMID, so VMIDs
+// needn't wait for lists whose views are being built.
 func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) ([]writfile.NamedGuest, error) {
 	names = expandVMIDLists(names, nil)
 	areVMIDs := strings.Trim(strings.Join(names, ""), "0123456789") == ""

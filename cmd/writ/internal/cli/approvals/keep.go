@@ -192,7 +192,7 @@ func afterReason(why, reason string) string {
 	return console.Reason(rest, !isOwn)
 }
 
-// warnOfProtection says how to remove the protection of a fence that a no has left on the guest.
+// warnOfProtection says how to remove a fence's protection that remains on the guest after its order was canceled.
 func warnOfProtection(w io.Writer, r *requests.OpRequest) {
 	if s := r.Status; s != nil && s.IsOver() && s.Remedy != "" {
 		fmt.Fprintln(w, console.OneLine(s.Remedy))

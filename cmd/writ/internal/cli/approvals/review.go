@@ -28,7 +28,7 @@ type review struct {
 	lost op.Plan
 	// differs says why lost isn't the list that the request is bound to, or is empty.
 	differs string
-	// hasFreshBackups: the plan's backups were just read, and aren't those on record.
+	// hasFreshBackups means that the plan's backups were just read, and aren't those on record.
 	hasFreshBackups bool
 }
 

@@ -51,7 +51,7 @@ func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, 
 	RegisterWithChanges(c, cmd, service, notRecorded, nil)
 }
 
-// RegisterWithChanges is Register for a command that also lists the changes that passed the gateway.
+// RegisterWithChanges is like Register, but the command also lists the changes that passed the gateway.
 func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded, changesOf ChangesOf) {
 	r := &replay{Console: c, notRecorded: notRecorded, release: func() {}, changesOf: changesOf}
 	service.Register(cmd)

@@ -37,7 +37,8 @@ type Options struct {
 	Client apiclient.Flags
 	All    bool // list the checks that pass on a terminal, too
 
-	// askAttention adds the running service's list. Setup leaves it out: it has just repaired what that may still show.
+	// askAttention adds the running service's list of problems. Setup omits that list, which may still show what setup has just
+	// repaired.
 	askAttention bool
 }
 

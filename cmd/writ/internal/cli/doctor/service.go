@@ -32,8 +32,8 @@ func (dr *doctor) askStatus(ctx context.Context) (status httpapi.ServiceStatus) 
 	return status
 }
 
-// stateOf returns how an entry counts for doctor, which only fails for the installation. What is wrong with a single guest or op
-// is a warning. An entry is no news if doctor has made that check itself.
+// stateOf returns doctor's state for an entry. Only problems with the installation are failures. A problem with a single guest or
+// op is a warning. isNews is false if doctor has made that check itself.
 func (d Diagnosis) stateOf(kind attention.Kind) (state State, isNews bool) {
 	checkedHere := []attention.Kind{attention.Quorum, attention.Certificate, attention.Policy, attention.Standby}
 	switch {

@@ -165,7 +165,8 @@ func (a *app) listChanges(ctx context.Context, c *apiclient.Client, query url.Va
 
 var outcomes = []string{"running", "started", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
 
-// activityForPeople is activity with people's decisions, and with each keep once. Older services can't list it that way.
+// activityForPeople is like activity, but includes people's decisions, and lists each keep once. Older services can't list it
+// that way.
 func activityForPeople(ctx context.Context, c *apiclient.Client, query url.Values) (ops.Activity, error) {
 	more := url.Values{"decisions": {"true"}, "keeps_once": {"true"}}
 	maps.Copy(more, query)

@@ -371,7 +371,7 @@ func (d *drill) say(format string, args ...any) {
 	fmt.Fprintf(console.SafeWriter{W: d.Err}, format+"\n", args...)
 }
 
-// paragraph is say for a text that may need several lines.
+// paragraph is like say, but wraps a text that may need several lines.
 func (d *drill) paragraph(text string) {
 	d.output.Lock()
 	defer d.output.Unlock()

@@ -99,7 +99,8 @@ func (g *guide) adminLogin() string {
 	return login
 }
 
-// currentOrder returns the order that setup renews: that of the administrator, or any if the flags name no other than the usual one.
+// currentOrder returns the order that setup renews. It prefers the administrator's own order. If the administrator has the
+// default login, it falls back on any order.
 func (g *guide) currentOrder(orders []standingpreset.ClickOrder) (current signedop.StandingOrder, found bool) {
 	for _, o := range orders {
 		if isOwn := o.Client == g.adminLogin(); !o.Renewed && (isOwn || (!found && g.adminLogin() == usualAdmin)) {

@@ -364,7 +364,7 @@ func (g *guide) showFiles(effect policychange.Effect) {
 	}
 }
 
-// answerOr is answer for a question that takes its default if nothing is asked.
+// answerOr is like Answer, but uses the default if setup isn't asking questions.
 func (g *guide) answerOr(
 	ctx context.Context, flag, given, question, usual string, check func(string) (string, error),
 ) (string, error) {

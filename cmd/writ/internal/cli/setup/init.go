@@ -23,7 +23,7 @@ type initResult struct {
 	Host     string `json:"host,omitempty"`   // address of its API, if it is known
 	Person   string `json:"person,omitempty"` // who may order alone
 
-	ordersAlone string // the same in a sentence
+	ordersAlone string // a sentence that says who may order alone
 	simulated   bool   // the host is simulated and ready
 
 	ledgerWasThere bool

@@ -31,7 +31,7 @@ type signFlags struct {
 
 	expect writfile.ExpectFlags
 	host   pvehost.Flags // from which the target is read
-	site   pvehost.Flags // the same, or else the default configuration
+	site   pvehost.Flags // like host, but falls back on the default configuration
 }
 
 // A signResult is the output for a writ.
