@@ -19,6 +19,7 @@ func describeDestroy(ctx context.Context, client *esdb.Client, e *esdb.RecordedE
 	if json.Unmarshal(e.Data, &data) != nil || data.Target.Guest == nil {
 		return "", nil //nolint:nilerr // other programs may share the database
 	}
+
 	vmid := data.Target.Guest.VMID
 	switch {
 	case e.EventType == "DestroyedOutside":
@@ -31,10 +32,12 @@ func describeDestroy(ctx context.Context, client *esdb.Client, e *esdb.RecordedE
 	case e.EventType != "OpSucceeded" || data.Class != "guest-destroy":
 		return "", nil
 	}
+
 	start, err := startOf(ctx, client, e)
 	if err != nil {
 		return "", err
 	}
+
 	// The start has the envelope in base64, and that has the signed document in base64.
 	var envelope struct{ Payload []byte }
 	var document struct {
@@ -46,6 +49,7 @@ func describeDestroy(ctx context.Context, client *esdb.Client, e *esdb.RecordedE
 	if err := json.Unmarshal(envelope.Payload, &document); err != nil {
 		return "", err
 	}
+
 	var people []string
 	for _, s := range start.Signers {
 		people = append(people, s.Person)
@@ -54,6 +58,7 @@ func describeDestroy(ctx context.Context, client *esdb.Client, e *esdb.RecordedE
 	if start.Standing != nil {
 		approval = "under a standing order of"
 	}
+
 	return fmt.Sprintf("%s (%d) was destroyed at the request of %s, %s %s",
 		cmp.Or(start.Facts.Name, "a guest"), vmid, document.RequestedBy, approval, strings.Join(people, ", ")), nil
 }

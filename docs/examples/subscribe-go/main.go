@@ -42,6 +42,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "-checkpoint is missing: name a file")
 		os.Exit(2)
 	}
+
 	wanted := streamsWith(strings.Split(*prefix, ","))
 	if *request != "" {
 		if !wholeNonce.MatchString(*request) {
@@ -50,6 +51,7 @@ func main() {
 		}
 		wanted = eventsOfRequest(*request)
 	}
+
 	//nolint:forbidigo // the first context of the program
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := follow(ctx, os.Getenv("SUBSCRIBE_TO"), wanted, checkpoint(*file))
@@ -71,11 +73,13 @@ func follow(ctx context.Context, url string, wanted selection, c checkpoint) err
 		return fmt.Errorf("SUBSCRIBE_TO: %w", err)
 	}
 	conf.Logger = esdb.NoopLogging()
+
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		last, err := c.load()
 		if err != nil {
 			return err
 		}
+
 		came, err := subscribe(ctx, conf, wanted, last, c)
 		if final(err) {
 			return err
@@ -83,11 +87,13 @@ func follow(ctx context.Context, url string, wanted selection, c checkpoint) err
 		if came { // it worked for a while: this is a new outage
 			pause = minPause
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
 		default:
 		}
+
 		fmt.Fprintf(os.Stderr, "dropped: %v; trying again in %v\n", err, pause)
 		select {
 		case <-time.After(pause):

@@ -43,11 +43,13 @@ func (c change) check() error {
 	if err != nil {
 		return err
 	}
+
 	syntax := []*ast.File{changed}
 	for _, name := range c.Package.GoFiles {
 		if name == filepath.Base(c.Name) {
 			continue
 		}
+
 		f, err := parser.ParseFile(files, filepath.Join(c.Package.Dir, name), nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
@@ -59,6 +61,7 @@ func (c change) check() error {
 		}
 		syntax = append(syntax, f)
 	}
+
 	var first error
 	config := types.Config{
 		Importer: importer.ForCompiler(files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(c.Compiled[path]) }),
