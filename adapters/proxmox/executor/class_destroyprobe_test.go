@@ -28,3 +28,16 @@ func TestProbeOfFailedDestroyChecksSnapshots(t *testing.T) {
 		t.Errorf("with one disk gone: got %q, %v; want a warning about the other's snapshots", reasons, err)
 	}
 }
+
+// Only the time of the task shows whether writ's own write explains a recycled guest's new configuration.
+func TestProbeOfUnprotectedGuestFailsWithoutTheTaskList(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, false)
+	r.Guest(pvesim.QEMU, func(*pvesim.Guest) {})
+	l := r.Order(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)).L
+	l.Observed.Protection = true
+
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: "/nodes/pve1/tasks", Status: 400, Times: -1})
+	if f, err := r.Host.Executors()[op.GuestDestroy].Probe(t.Context(), l, "out of memory", nil); err == nil {
+		t.Errorf("got %+v, want an error", f)
+	}
+}

@@ -1,11 +1,14 @@
 package gateway
 
 import (
+	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -108,5 +111,47 @@ func TestBulkShutdownReportsThatHostStartedNoTask(t *testing.T) {
 		injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 500})
 		pageOf(w, "ui-alice").wantRefused("POST", path, "vms=105,911", "no task for the guests [105]")
 		w.Until("the request for 911", func() bool { return len(w.Requests()) == 1 })
+	})
+}
+
+func TestBulkShutdownOrdersNothingWithoutACallerOrAGuest(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		w.Sim.PowerGuest(105, true)
+		alice := pageOf(w, "ui-alice")
+
+		const path = "/nodes/pve1/stopall"
+		anonymous, err := writtest.Client.PostForm(w.Gateway+"/api2/json"+path, url.Values{"vms": {"105"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer anonymous.Body.Close()
+		if anonymous.StatusCode != http.StatusUnauthorized {
+			t.Errorf("without credentials: got %s", anonymous.Status)
+		}
+
+		// The guest vanishes after the cluster has listed it.
+		injectFault(w, cluster.Fault{
+			Kind: cluster.FaultAnswer, Path: "/nodes/pve1/qemu/105/**", Status: 500, Times: -1,
+			Reason: "Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist",
+		})
+		alice.wantRefused("POST", path, "vms=105", "guest 105: it is not there")
+
+		if got := w.Requests(); len(got) > 0 {
+			t.Errorf("got the requests %v, want none", got)
+		}
+	})
+}
+
+func TestSharedTaskWithoutOrdersIsUnknown(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		w.Sim.PowerGuest(105, true)
+		alice := pageOf(w, "ui-alice")
+		upid := strings.Trim(string(alice.call("POST", "/nodes/pve1/stopall", "vms=105").Data), `"`)
+
+		fields := strings.Split(upid, ":")
+		fields[4] = "10000000" // its start
+		alice.wantRefused("GET", "/nodes/pve1/tasks/"+strings.Join(fields, ":")+"/status", "", "Parameter verification failed")
 	})
 }
