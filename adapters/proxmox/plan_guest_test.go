@@ -56,6 +56,9 @@ func TestPlanHasNoDigestIfAnyReadOfConfigurationFails(t *testing.T) {
 
 		later, _ := r.Calls.Since(before + answered)
 		if !slices.Contains(later, path) {
+			if answered == 0 || err != nil {
+				t.Errorf("after %d answers: got %v, want a plan that has read the configuration", answered, err)
+			}
 			return
 		}
 		if err == nil {

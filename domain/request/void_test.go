@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // failRead fails the nth read of the ledger from now on, and reports whether that has happened.
@@ -30,6 +31,7 @@ func (w *world) failRead(n int64) (failed func() bool) {
 }
 
 func TestVoidOnlySucceedsWithAKeepWhicheverReadFails(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for n, more := int64(1), true; more; n++ {
 		inBinWorld(t, func(t *testing.T, w *world) {
 			r := w.recycle()
