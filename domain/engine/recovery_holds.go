@@ -77,8 +77,9 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 }
 
 // isHeldByRun reports whether an op that recovery holds and has read was claimed in the meantime by a job of this process. A job
-// holds its op before it claims it, so if the claim is visible, the hold is, too.  Before the term is ready, no job can be past
-// its claim. A job that holds an op in a later state has lost its own claim.
+// holds its op before it claims it, so if the claim is visible, the hold is, too.
+//
+// Before the term is ready, no job can be past its claim. A job that holds an op in a later state has lost its own claim.
 func (r *recovery) isHeldByRun(t *leader.Term, o *op.Op) bool {
 	ready := t.IsReady()
 	r.mu.Lock()

@@ -29,8 +29,8 @@ func (s *Guests) startAllMethods() []cluster.Method {
 }
 
 // startAll starts the stopped guests of a node, or of the cluster if the node is nil. Without force, it only starts those with
-// autostart. Without a list, it skips the guests in HA. Unlike the host's, its task doesn't wait for them. (pve-manager:
-// PVE::API2::Nodes#startall, PVE::API2::Cluster::BulkAction::Guest#start)
+// autostart. Without a list, it skips the guests in HA. Unlike the host's, its task doesn't wait for them.
+// (pve-manager: PVE::API2::Nodes#startall, PVE::API2::Cluster::BulkAction::Guest#start)
 func (c *call) startAll(taskType string, on *cluster.Node, force bool) {
 	s, listed, hasList := c.s, cluster.SplitList(c.Params["vms"]), c.Has("vms")
 	if !c.mayPowerAll(listed) {

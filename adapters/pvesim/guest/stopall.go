@@ -27,8 +27,8 @@ func (s *Guests) stopAllMethods() []cluster.Method {
 }
 
 // stopAll starts a shutdown for each running guest of a node, or of the cluster if the node is nil. A list limits the call to
-// those guests. Unlike the host's, its task doesn't wait for them. (pve-manager: PVE::API2::Nodes#stopall,
-// PVE::API2::Cluster::BulkAction::Guest#shutdown)
+// those guests. Unlike the host's, its task doesn't wait for them.
+// (pve-manager: PVE::API2::Nodes#stopall, PVE::API2::Cluster::BulkAction::Guest#shutdown)
 func (c *call) stopAll(taskType string, on *cluster.Node) {
 	s, listed := c.s, cluster.SplitList(c.Params["vms"])
 	if !c.mayPowerAll(listed) {

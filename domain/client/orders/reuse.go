@@ -104,7 +104,7 @@ const (
 // note remembers a use if it ended later than all others so far.
 func (s *useSearch) note(use string, ended time.Time) {
 	if s.last != nil && !ended.After(s.last.until) {
-		return
+		return // before the formatting, because there can be a thousand older uses
 	}
 
 	did := fmt.Sprintf(use, s.guest.VMID, s.desk.ago(ended))

@@ -92,7 +92,7 @@ type Detection struct {
 	// HostTime returns the host's time.
 	HostTime func(context.Context) (time.Time, error)
 	// Shared means that instances on other machines use this ledger, too, each with its own MarkStore. So an instance without a
-	// mark is new, and not over a copy.
+	// mark is new, and isn't running on a copy of the ledger.
 	Shared bool
 	// CheckSpace fails once the ledger only has room to finish running ops.
 	CheckSpace func() error
