@@ -65,6 +65,8 @@ type guestRecord struct {
 	listedAt  time.Time         // when people last signed a standing order that lists it under kept
 	// tried is when people last tried to start it or roll it back. That keeps it, even if the task fails.
 	tried int
+	// lostDisk is when a task last freed one of its disks. That strands it, like any change of a disk (docs/requests.md).
+	lostDisk int
 
 	restored bool // its protection comes from a snapshot that was made in the recycle bin
 }
@@ -154,6 +156,8 @@ func (r *requests) happened(e cluster.Effect) {
 			r.sim.world.stopped[guestThing(e.Instance)] = r.sim.step
 		case cluster.GuestRolledBack:
 			g.rolledBack = r.sim.step
+		case cluster.VolumeFreed:
+			g.lostDisk = r.sim.step
 		}
 	}
 }
@@ -493,6 +497,6 @@ func (r *requests) due(by time.Time) []*opRequest {
 		first := r.all[slices.IndexFunc(r.all, func(first *opRequest) bool { return first.doc.SetAside == o.doc.SetAside })]
 		return (s.newest().last[o.nonce] != "" && s.newest().last[o.nonce] != op.TypeVoided) || r.strays[o.vmid] ||
 			g.now.Running || first.inUse ||
-			max(g.tried, g.started, g.edited, g.rolledBack, g.unprotected, g.wanted) >= first.step
+			max(g.tried, g.started, g.edited, g.rolledBack, g.unprotected, g.wanted, g.lostDisk) >= first.step
 	})
 }
