@@ -232,6 +232,7 @@ type story struct {
 	copy    *copyOf
 	nonce   op.Nonce
 	state   string // the type of the newest event
+	before  string // the type of the event before it
 	opID    string
 	attempt int
 	clean   bool // it may be attempted again
@@ -268,6 +269,7 @@ func (t *story) tell(r record) {
 	if (t.state == op.TypeFailed || t.state == op.TypeFenceReleased) && r.typ == op.TypeStarted {
 		s.figures.Events["further attempts"]++
 	}
+	t.before = t.state
 	t.state, t.at = r.typ, r.At
 	switch r.typ {
 	case op.TypeStarted:
@@ -342,11 +344,21 @@ func (t *story) without(r record) {
 			s.figures.Events["ended without effect, then let on to the next guest"]++
 			continue
 		}
+		if e.of.opID == r.OpID && t.isVoidOfLostLaunch(r, e.of) {
+			s.figures.Events["voided in an old copy that lacks the launch"]++
+			continue
+		}
 		if e.of.opID == r.OpID && !e.second {
 			s.figures.False++
 			s.wrong("op %s is on record as %s without effect (%s), by the host's account it had one", r.OpID, r.Kind, r.Message)
 		}
 	}
+}
+
+// isVoidOfLostLaunch reports whether a void has ended an attempt whose launch is only on record in another copy of the ledger.
+func (t *story) isVoidOfLostLaunch(r record, launch *sent) bool {
+	byVoid := r.Message == "it was voided"+op.NothingSent
+	return byVoid && t.before == op.TypeStarted && launch.by.copy != t.copy
 }
 
 func (t *story) end() {

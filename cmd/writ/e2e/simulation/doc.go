@@ -80,6 +80,7 @@
 //
 //   - If the ledger and its high-water mark are rolled back together, only the host's tokens prevent a second
 //     effect. The record of a clone, or of an old copy that people accepted, may be wrong, and may lack waits and keeps.
+//   - A void works in an old copy, too. If that copy lacks the launch of its op, it records that nothing was sent.
 //   - With one shared token, only the guest's protection stops a late request, and tasks of two ops on one
 //     guest look alike. People then wait longer before they lift protection, no old ledger is restored, and
 //     no request is delivered twice. A late request can still hit the next guest with its VMID.

@@ -146,3 +146,33 @@ func TestSuccessNeedsEffect(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAVoidInAnOldCopyMayDenyAnEffect(t *testing.T) {
+	const voided = "it was voided" + op.NothingSent
+	for name, tt := range map[string]struct {
+		message, before    string
+		inOldCopy, excused bool
+	}{
+		"a void in a copy that lacks the launch": {message: voided, before: op.TypeStarted, inOldCopy: true, excused: true},
+		"a void in the copy that has launched":   {message: voided, before: op.TypeStarted},
+		"a void in a copy that has the launch":   {message: voided, before: op.TypeLaunching, inOldCopy: true},
+		"recovery in an old copy":                {message: "it crashed" + op.NothingSent, before: op.TypeStarted, inOldCopy: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSim(1, nil)
+			original := newCopy(s, 0)
+			s.host = newHost(s, false)
+			s.host.effects = append(s.host.effects, &effect{of: &sent{opID: "1", by: &process{copy: original}}})
+
+			told := story{sim: s, copy: original, before: tt.before}
+			if tt.inOldCopy {
+				told.copy = newCopy(s, 1)
+			}
+			told.without(record{OpID: "1", Message: tt.message})
+
+			if excused := len(s.failures) == 0; excused != tt.excused {
+				t.Errorf("%s: got the failures %q, want it excused: %t", name, s.failures, tt.excused)
+			}
+		})
+	}
+}
