@@ -24,7 +24,11 @@ func cleansUpHost(args []string) bool {
 
 // untilHangup returns a context that ends when the terminal is lost, except under nohup. The signal stays caught for good: both the
 // shell and the kernel may send it, and the second one must not cut the cleanup short.
+//
+// Without a terminal, as under ssh, a lost connection only closes the output's pipe. The command then runs to its end, and cleans up.
+// SIGPIPE doesn't end the context, because a broken connection to the host raises it, too.
 func untilHangup(ctx context.Context) context.Context {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // unlike with Ignore, child processes keep the default
 	if signal.Ignored(syscall.SIGHUP) {
 		return ctx
 	}
@@ -36,7 +40,6 @@ func untilHangup(ctx context.Context) context.Context {
 	go func() {
 		defer cancel()
 		<-hangup
-		signal.Ignore(syscall.SIGPIPE) // a reader such as tee has ended, too
 	}()
 	return ctx
 }

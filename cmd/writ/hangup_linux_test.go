@@ -50,3 +50,25 @@ func TestHangupInterruptsARehearsal(t *testing.T) {
 		t.Errorf("got %v and %q, want an orderly end", err, &said)
 	}
 }
+
+func TestSetupAndRehearsalsSurviveAClosedPipe(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	reader, pipe, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pipe.Close()
+	reader.Close()
+
+	for name, survives := range map[string]bool{"setup": true, "rehearse": true, "status": false} {
+		cmd := writCommand(t, name, "--help")
+		cmd.Stdout = pipe
+		cmd.Stderr = pipe
+
+		err := cmd.Run()
+		if cmd.ProcessState.Exited() != survives {
+			t.Errorf("writ %s: got %v, want an orderly end: %t", name, err, survives)
+		}
+	}
+}

@@ -75,10 +75,8 @@ func main() {
 	// The first interrupt shuts down in order, the second one ends the process. Neither can damage
 	// the ledger: every step is durable before the next.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	go func() {
-		<-ctx.Done()
-		stop()
-	}()
+	context.AfterFunc(ctx, stop)
+
 	c := &console.Console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Now: time.Now}
 	if cleansUpHost(os.Args[1:]) {
 		ctx = untilHangup(ctx)
