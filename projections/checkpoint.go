@@ -210,6 +210,7 @@ type progress struct {
 	mu      sync.Mutex // guards everything below
 	lag     Lag
 	ended   bool
+	isBuilt bool          // unlike lag.CaughtUp, it stays set when following fails
 	changed chan struct{} // closed and replaced by each change
 	lastErr error
 
@@ -318,6 +319,7 @@ func (p *progress) opened(c checkpoint, b build) {
 		p.lag.Applied = c.cursor()
 		p.lag.CaughtUp = false
 		p.lag.build = b
+		p.isBuilt = false
 	})
 }
 
@@ -325,6 +327,7 @@ func (p *progress) committed(b batch, live bool) {
 	p.change(func() {
 		p.lag.Applied = b.checkpoint.cursor()
 		p.lag.CaughtUp = live
+		p.isBuilt = live
 		p.lag.Err = nil
 		if b.newest.Stream != "" {
 			p.lag.RecordedAt = b.newest.RecordedAt

@@ -73,17 +73,8 @@ func (emptyDesk) List(context.Context, request.Caller, request.Query) (request.P
 	return request.Page{}, nil
 }
 
-func TestListsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
+func TestRequestsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.Ledger, c.Requests = silentLedger{c.Ledger}, emptyDesk{c.Requests} })
-	if s.api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) ||
-		!newSite(t).api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) {
-		t.Error("want a view to be current only while the ledger answers")
-	}
-	for _, path := range []string{"/v1/ops", "/v1/applied", "/v1/ops/counts"} {
-		if body := s.do(get(path)).Body.String(); !strings.Contains(body, `"caught_up":false`) {
-			t.Errorf("%s: got %s", path, body)
-		}
-	}
 	wantStatus(t, s.do(get("/v1/requests?state=open")), 503)
 }
 

@@ -20,6 +20,8 @@ import (
 
 // A GuestRecord collects what the ledger and the gateway have recorded about guests.
 type GuestRecord struct {
+	// MayLag means that a query with Latest couldn't read the newest events.
+	MayLag bool
 	// Omitted is about how many older guests match, but weren't added.
 	Omitted int
 
@@ -34,6 +36,8 @@ type GuestRecord struct {
 
 // A GuestQuery asks an index for a part of a [GuestRecord].
 type GuestQuery struct {
+	// Latest asks for the events that a view still lacks, too. If that fails, the record has MayLag.
+	Latest  bool
 	Guest   string // a whole name or a VMID
 	Newest  int    // how many guests are wanted
 	Renamed bool   // also every older guest that has anything on record under another name, or under none

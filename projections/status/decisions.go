@@ -132,6 +132,7 @@ func policyChangeOf(ctx context.Context, view *projections.Changes, e eventstore
 
 // A DecisionPage is part of the list of decisions, newest first. Next is as in a [Page].
 type DecisionPage struct {
+	Lag       projections.Lag // as in a Page
 	Decisions []Decision
 	Next      *Cursor
 }
@@ -144,7 +145,7 @@ func (o *Ops) Decisions(ctx context.Context, q Query) (page DecisionPage, err er
 	}
 
 	at, end := q.bounds()
-	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+	page.Lag, err = o.view.ReadLatest(ctx, q.After != nil, func(view projections.ViewReader) error {
 		examined := 0
 		for e, err := range view.ScanFrom(ctx, decisions, decisions+string(at)) {
 			d := Decision{Cursor: Cursor{format, sortKey(strings.TrimPrefix(e.Key, decisions))}}

@@ -31,9 +31,15 @@ func (o *Ops) nonces(ctx context.Context, q Query, wanted func(Op) bool) (nonces
 	if lag := o.view.Lag(); !lag.CaughtUp && !q.Current {
 		return nil, cmp.Or(lag.Behind(), errors.New("the list of operations is being updated"))
 	}
+
+	read := o.listStored
+	if q.Current {
+		read = o.listCurrent
+	}
+
 	q.Limit = MaxLimit
 	for {
-		page, err := o.List(ctx, q)
+		page, err := read(ctx, q)
 		if err != nil {
 			return nil, err
 		}

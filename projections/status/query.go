@@ -121,8 +121,7 @@ type Page struct {
 	// Next is where the list continues; nil at its end. A page with a Next may hold
 	// fewer ops than the limit, even none.
 	Next *Cursor
-	// Lag is the progress of the view when the page was read. The page is at least
-	// that recent.
+	// Lag says how recent the page is: see [projections.Runner.ReadLatest].
 	Lag projections.Lag
 }
 
@@ -164,7 +163,7 @@ func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, er
 		return nil, err
 	}
 
-	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+	_, err = o.view.ReadLatest(ctx, false, func(view projections.ViewReader) error {
 		if len(prefix) == op.OpIDDigits {
 			attempt, err := list(ctx, view, Query{OpID: prefix, Limit: 1})
 			if err != nil {
@@ -193,7 +192,7 @@ func (o *Ops) WithPrefix(ctx context.Context, prefix string) (all []op.Nonce, er
 // none twice. An op that starts or stops matching meanwhile may be missing. One that
 // begins meanwhile isn't listed.
 //
-// List rejects a cursor of another format with a *ForeignCursorError.
+// List rejects a cursor of another format with a *ForeignCursorError. With a cursor, it waits for a build, or fails.
 func (o *Ops) List(ctx context.Context, q Query) (page Page, err error) {
 	switch {
 	case q.Limit < 1 || q.Limit > MaxLimit:
@@ -201,16 +200,33 @@ func (o *Ops) List(ctx context.Context, q Query) (page Page, err error) {
 	case q.After != nil && q.After.Format != format:
 		return Page{}, &ForeignCursorError{q.After.Format, format}
 	}
-	read := o.view.Read
+
 	if q.Current {
-		read = o.view.ReadCurrent
+		return o.listCurrent(ctx, q)
 	}
-	lag := o.view.Lag() // before the snapshot, which is then at least as recent
-	err = read(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
-		if q.Current {
-			lag = o.view.Lag() // a build may have ended meanwhile
-			lag.Applied = applied
-		}
+
+	lag, err := o.view.ReadLatest(ctx, q.After != nil, func(view projections.ViewReader) error {
+		page, err = list(ctx, view, q)
+		return err
+	})
+	page.Lag = lag
+	return page, err
+}
+
+// listStored doesn't ask the ledger.
+func (o *Ops) listStored(ctx context.Context, q Query) (page Page, err error) {
+	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+		page, err = list(ctx, view, q)
+		return err
+	})
+	return page, err
+}
+
+func (o *Ops) listCurrent(ctx context.Context, q Query) (page Page, err error) {
+	lag := o.view.Lag()
+	err = o.view.ReadCurrent(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
+		lag = o.view.Lag() // a build may have ended meanwhile
+		lag.Applied = applied
 		page, err = list(ctx, view, q)
 		return err
 	})
@@ -388,7 +404,6 @@ const day = 24 * time.Hour
 // query's After and Limit don't matter.
 func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 	q.After = nil
-	c.Lag = o.view.Lag() // before the snapshot, which is then at least as recent
 
 	type key struct {
 		day     int64
@@ -407,7 +422,7 @@ func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
 
 	at, end := q.bounds()
 	c.Complete = true
-	err = o.view.Read(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+	c.Lag, err = o.view.ReadLatest(ctx, false, func(view projections.ViewReader) error {
 		for e, err := range view.ScanFrom(ctx, rows, rows+string(at)) {
 			rowKey := sortKey(strings.TrimPrefix(e.Key, rows))
 			switch {

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -38,7 +39,7 @@ type activityInput struct {
 
 // An Activity is one page of operations and changes.
 type Activity struct {
-	CaughtUp       bool           `json:"caught_up" doc:"False while operations may be missing, because their list lags behind the ledger."`
+	CaughtUp       bool           `json:"caught_up" doc:"True if the answer includes every event that was acknowledged before the call."`
 	RecordsChanges bool           `json:"records_changes" doc:"Whether this instance records changes. It does if its gateway is on."`
 	Items          []ActivityItem `json:"items" nullable:"false" doc:"Newest first."`
 	Next           string         `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few items, or none."`
@@ -117,6 +118,7 @@ func (a *api) registerActivity() {
 			"Changes have no state, class, identity, signer, id or attempt, so these filters exclude them.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view.",
+		503: "The service is stopping, the ledger is unreachable, or the call has a cursor and the view is being built.",
 	}, route.ScopeRead), a.listActivity)
 }
 
@@ -126,6 +128,8 @@ type activityPart struct {
 	// next is the cursor for the rest of the list, and rest is the newest time in it. Both are empty at the end.
 	next string
 	rest time.Time
+	// lag says how recent the part is. It is nil unless the part comes from a view.
+	lag *projections.Lag
 }
 
 type datedItem struct {
@@ -155,8 +159,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	q.Limit = in.Limit
 
 	prefix := a.LedgerText() + ":activity-"
-	lag := a.Status.Lag()
-	out := &activityOutput{Body: Activity{CaughtUp: lag.CaughtUp, RecordsChanges: a.RecordsChanges}}
+	out := &activityOutput{Body: Activity{RecordsChanges: a.RecordsChanges}}
 	lists := []func(context.Context, status.Query, string) (activityPart, error){
 		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions, a.activeStandingOrders,
 	}
@@ -169,6 +172,10 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	}
 	if !ours || len(from) != len(lists) {
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
+	}
+
+	if in.Cursor != "" && in.unfollowed != nil { // the list could end early
+		return nil, a.Fault(ctx, "follow a guest's renames", in.unfollowed)
 	}
 
 	filtersByAttempt := len(q.States) > 0 || q.OpID != "" || q.EverFailed
@@ -193,6 +200,9 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		}
 	}
 
+	lag := a.lagOf(parts)
+	out.Body.CaughtUp = in.isCurrent(lag)
+
 	var next string
 	if out.Body.Items, next = merge(parts, in.Limit); next != "" {
 		out.Body.Next = prefix + next
@@ -200,6 +210,16 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	lacksStatus := slices.ContainsFunc(out.Body.Items, func(item ActivityItem) bool { return item.Op != nil && item.Op.Status == nil })
 	out.Body.Incomplete = a.gapsOf(lag, &in.Filter, lacksStatus)
 	return out, nil
+}
+
+// lagOf returns the lag of the first part that may lack events, if there is one.
+func (a *api) lagOf(parts []activityPart) projections.Lag {
+	for _, p := range parts {
+		if p.lag != nil && !p.lag.CaughtUp {
+			return *p.lag
+		}
+	}
+	return a.Status.Lag()
 }
 
 // merge returns the newest items of the lists' parts, and the cursor of the next page.
@@ -245,6 +265,7 @@ func (a *api) activeOps(ctx context.Context, q status.Query, cursor string) (p a
 	}
 	q.ByEffect = true
 	page, err := a.Status.List(ctx, q)
+	p.lag = &page.Lag
 	for i, item := range a.itemsOf(ctx, page.Ops) {
 		o := &page.Ops[i]
 		p.items = append(p.items, datedItem{ActivityItem{Op: &item}, cmp.Or(o.Retried, o.Began), o.Cursor.String()})
@@ -260,6 +281,7 @@ func (a *api) activeDecisions(ctx context.Context, q status.Query, cursor string
 		return p, err
 	}
 	page, err := a.Status.Decisions(ctx, q)
+	p.lag = &page.Lag
 	for _, d := range page.Decisions {
 		item := &Decision{
 			ID: d.Cursor.String(), At: d.At, Kind: string(d.Kind), By: d.By, Text: d.Text, Detail: d.Detail, Nonce: string(d.Nonce),

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -27,6 +28,8 @@ type Orders interface {
 
 // Config holds the data sources of the routes. Every field is optional.
 type Config struct {
+	// QueueView is the view of the recovery queue. Without it, GET /v1/recovery may lack the newest ops despite caught_up.
+	QueueView *projections.Runner
 	// Status lists ops; nil disables the list.
 	Status Status
 	// Orders adds the status of its order to an op.

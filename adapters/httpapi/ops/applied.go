@@ -35,7 +35,7 @@ type appliedInput struct {
 // AppliedList is one page of spent nonces.
 type AppliedList struct {
 	AsOf     string       `json:"as_of" doc:"The position in the ledger that the view has reached, as in GET /v1/ops."`
-	CaughtUp bool         `json:"caught_up" doc:"False while the list lags behind the ledger. A nonce that is missing from it may then have run."`
+	CaughtUp bool         `json:"caught_up" doc:"True if the answer includes every event that was acknowledged before the call. Otherwise a missing nonce may have run."`
 	Nonces   []SpentNonce `json:"nonces" nullable:"false" doc:"Newest first."`
 	Next     string       `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. With a filter, earlier pages may be empty."`
 
@@ -63,9 +63,10 @@ func (a *api) registerApplied() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-applied", Path: "/v1/applied", Summary: "List nonces that have run or can't run any more",
-		Description: "The list comes from a view, which may lag behind the ledger. GET /v1/applied/{nonce} is always current.",
+		Description: "The list is current if caught_up is true. GET /v1/applied/{nonce} is always current.",
 	}, AppliedList{}, "A page of nonces.", map[int]string{
 		412: "The cursor belongs to another ledger or store.",
+		503: "The service is stopping, the ledger is unreachable, or the call has a cursor and the view is being built.",
 	}, route.ScopeRead), a.listApplied)
 }
 
@@ -98,7 +99,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		return nil, a.Fault(ctx, "list applied nonces", err)
 	}
 	out := &appliedListOutput{Body: AppliedList{
-		AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Nonces: make([]SpentNonce, 0, len(page.Entries)),
+		AsOf: a.AsOf(page.Lag), CaughtUp: page.Lag.CaughtUp, Nonces: make([]SpentNonce, 0, len(page.Entries)),
 	}}
 
 	var nonces []op.Nonce

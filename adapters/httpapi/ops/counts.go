@@ -14,7 +14,7 @@ type countsInput struct{ Filter }
 // OpCounts are numbers of ops, for filters and charts.
 type OpCounts struct {
 	AsOf     string    `json:"as_of" doc:"The position in the ledger that the view has reached, as in GET /v1/ops."`
-	CaughtUp bool      `json:"caught_up" doc:"False while the counts lag behind the ledger."`
+	CaughtUp bool      `json:"caught_up" doc:"True if the answer includes every event that was acknowledged before the call."`
 	Complete bool      `json:"complete" doc:"False if there are more than 20,000 ops. The oldest are then not counted."`
 	Groups   []OpGroup `json:"groups" nullable:"false" doc:"Newest day first. Days without operations are omitted."`
 	People   []string  `json:"people" nullable:"false" doc:"Everyone who signed, requested or withdrew one of the operations. The filter person doesn't affect this list."`
@@ -46,7 +46,7 @@ func (a *api) registerCounts() {
 			return nil, a.Fault(ctx, "count ops", err)
 		}
 		out := &countsOutput{Body: OpCounts{
-			AsOf: a.AsOf(c.Lag), CaughtUp: a.IsCurrent(ctx, c.Lag), Complete: c.Complete, Incomplete: a.gapsOf(c.Lag, &in.Filter, false),
+			AsOf: a.AsOf(c.Lag), CaughtUp: in.isCurrent(c.Lag), Complete: c.Complete, Incomplete: a.gapsOf(c.Lag, &in.Filter, false),
 			Groups: make([]OpGroup, 0, len(c.Groups)), People: append([]string{}, c.People...),
 		}}
 		for _, g := range c.Groups {

@@ -32,16 +32,11 @@ type FencedGuest struct {
 // fences lists guests that are protected because of ops that have ended. A protection that is left to people is listed
 // until the writ has expired, or the guest is gone.
 func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, waiting map[op.Nonce]string) ([]FencedGuest, error) {
-	left, err := a.queue.LeftProtected(ctx)
-	if err != nil {
-		return nil, err
-	}
-
 	look, cancel := context.WithTimeout(ctx, fencedGuestsTimeout)
 	defer cancel()
 
 	guests := []FencedGuest{}
-	for _, it := range slices.Concat(queued, left) {
+	for _, it := range queued {
 		if it.State != op.StateFailedClean || it.Corrupt != "" || it.Nonce == "" {
 			continue
 		}

@@ -61,6 +61,12 @@ type Filter struct {
 	KeepsOnce  bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
 
 	unfollowed error // why the filter by name doesn't follow renames
+	storiesLag bool  // the filter by name may not know the newest guests
+}
+
+// isCurrent reports whether the filtered rows of a view include every acknowledged event.
+func (f *Filter) isCurrent(lag projections.Lag) bool {
+	return lag.CaughtUp && f.unfollowed == nil && !f.storiesLag
 }
 
 type opsInput struct {
@@ -74,7 +80,7 @@ type opsInput struct {
 // OpList is one page of ops.
 type OpList struct {
 	AsOf     string   `json:"as_of" doc:"The cursor that the list has reached: ledger id, store and position. Empty before the first event."`
-	CaughtUp bool     `json:"caught_up" doc:"False while the list lags behind the ledger."`
+	CaughtUp bool     `json:"caught_up" doc:"True if the answer includes every event that was acknowledged before the call."`
 	Ops      []OpItem `json:"ops" nullable:"false" doc:"Sorted by start, newest first."`
 	Next     string   `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few ops, or none."`
 
@@ -123,12 +129,13 @@ func (a *api) registerOpsList() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-ops", Path: "/v1/ops", Summary: "List operations, newest first",
-		Description: "The list is a view that may lag behind the ledger; as_of is its position. Operations must match all filters. " +
+		Description: "The list is current if caught_up is true; as_of is its position. Operations must match all filters. " +
 			"Paging to the end never repeats an operation, and returns every operation that matched throughout. " +
 			"It omits operations that begin after the first page.",
 	}, OpList{}, "A page of operations.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view, or points past the end of this ledger.",
-		503: "The service is stopping, the ledger is unreachable, or the list hasn't reached at_least yet.",
+		503: "The service is stopping, the ledger is unreachable, the list hasn't reached at_least yet, " +
+			"or the call has a cursor and the view is being built.",
 	}, route.ScopeRead), a.listOps)
 	a.registerCounts()
 }
@@ -160,7 +167,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 		return nil, a.Fault(ctx, "list ops", err)
 	}
 
-	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Ops: a.itemsOf(ctx, page.Ops)}}
+	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: in.isCurrent(page.Lag), Ops: a.itemsOf(ctx, page.Ops)}}
 	out.Body.Incomplete = a.gapsOf(page.Lag, &in.Filter, slices.ContainsFunc(out.Body.Ops, func(o OpItem) bool { return o.Status == nil }))
 	if page.Next != nil {
 		out.Body.Next = a.pagePrefix() + page.Next.String()
@@ -208,7 +215,7 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
 		q.VMID, q.Name = vmid, ""
 	}
-	in.unfollowed = a.followRenames(ctx, &q)
+	in.storiesLag, in.unfollowed = a.followRenames(ctx, &q)
 
 	var p *route.Problem
 	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {
@@ -242,6 +249,10 @@ func (a *api) opsQuery(ctx context.Context, in *opsInput) (status.Query, *route.
 		return q, route.InvalidField("query.cursor", errors.New("not a cursor of this list: use the value of next from the previous page"))
 	}
 	q.After = &after
+
+	if in.unfollowed != nil { // the list could end early
+		return q, a.Fault(ctx, "follow a guest's renames", in.unfollowed)
+	}
 	return q, nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/settlement"
+	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
@@ -28,7 +29,7 @@ import (
 // Recovery is the recovery queue: the ops in flight, and what they are waiting for.
 type Recovery struct {
 	AsOf     string `json:"as_of" doc:"The cursor that the view of the queue has reached: ledger id, store and position. Empty before the first event. The state of each operation comes from its own stream."`
-	CaughtUp bool   `json:"caught_up" doc:"False while the view lags behind the ledger: ops may be missing."`
+	CaughtUp bool   `json:"caught_up" doc:"True if the answer includes every event that was acknowledged before the call."`
 	Surveyed bool   `json:"surveyed" doc:"False until recovery has picked up every operation that was in flight when the service started. Nothing is launched until then."`
 	Halted   string `json:"halted,omitempty" doc:"ALARM: why launching is halted."`
 	Remedy   string `json:"halted_remedy,omitempty" doc:"What to do about the halt, unless it ends by itself."`
@@ -110,11 +111,28 @@ func (a *recoveryAPI) filterRecovery(ctx context.Context, in *recoveryInput) (*r
 	return &recoveryOutput{Body: out}, nil
 }
 
+// readQueue returns the unfinished ops, and those whose guests stay protected.
+func (a *recoveryAPI) readQueue(ctx context.Context) (items, protected []recoveryqueue.Item, lag projections.Lag, err error) {
+	read := func(queue RecoveryQueue) (err error) {
+		items, err = queue.List(ctx)
+		if err == nil {
+			protected, err = queue.LeftProtected(ctx)
+		}
+		return err
+	}
+
+	if a.view == nil {
+		lag = a.QueueLag() // before the list, which is then at least as recent
+		err = read(a.queue)
+	} else {
+		lag, err = a.view.ReadLatest(ctx, false, func(rows projections.ViewReader) error { return read(recoveryqueue.New(rows)) })
+	}
+	return items, protected, lag, err
+}
+
 func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
-	// Read the lag before the list, so that the list is at least that current.
-	lag := a.QueueLag()
 	left, waiting := a.left(), a.RecoveryEngine.Waiting()
-	items, err := a.queue.List(ctx)
+	items, protected, lag, err := a.readQueue(ctx)
 	if err != nil {
 		return Recovery{}, a.Fault(ctx, "list the recovery queue", err)
 	}
@@ -151,7 +169,7 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
 	}
 	slices.SortStableFunc(out.Ops, func(a, b RecoveryItem) int { return a.Since.Compare(b.Since) })
 
-	if out.Fenced, err = a.fences(ctx, items, waiting); err != nil {
+	if out.Fenced, err = a.fences(ctx, slices.Concat(items, protected), waiting); err != nil {
 		return Recovery{}, a.Fault(ctx, "list the guests that are protected", err)
 	}
 	if out.Outside, err = a.destroyedOutside(ctx); err != nil {
@@ -327,6 +345,7 @@ type recoveryAPI struct {
 	RecoveryEngine
 
 	queue       RecoveryQueue
+	view        *projections.Runner                                   // of the queue; may be nil
 	settlements Settlements                                           // may be nil
 	readGuest   func(context.Context, op.Target) (op.Observed, error) // may be nil
 	gone        *sync.Map                                             // the ids of the ops whose guests isGone has found gone
@@ -342,6 +361,7 @@ func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue Recover
 ) (live, withoutHost RecoveryReader) {
 	a := &recoveryAPI{
 		Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest, gone: new(sync.Map),
+		view: cfg.QueueView,
 	}
 	a.registerRecovery()
 	a.registerSettle()

@@ -134,6 +134,7 @@ type toldStories struct {
 	all     []*audit.GuestStory
 	omitted int  // guests
 	partial bool // changes at the gateway may be missing
+	mayLag  bool // see audit.GuestRecord
 }
 
 func (t toldStories) newest(guests, entries int) Stories {
@@ -159,7 +160,7 @@ func (a *api) stories(ctx context.Context, q audit.GuestQuery) (toldStories, err
 			partial = true
 		}
 	}
-	return toldStories{record.Stories(), record.Omitted, partial}, nil
+	return toldStories{record.Stories(), record.Omitted, partial, record.MayLag}, nil
 }
 
 // addChanges adds one page of the gateway's changes to a record, and reports whether there may be more.
@@ -176,14 +177,14 @@ func (a *api) addChanges(ctx context.Context, record *audit.GuestRecord, q chang
 
 // followRenames extends a filter by name to everything about the guests that have or had that name. Without their stories, the filter
 // still matches the rows that have the name themselves.
-func (a *api) followRenames(ctx context.Context, q *status.Query) error {
+func (a *api) followRenames(ctx context.Context, q *status.Query) (mayLag bool, _ error) {
 	if q.Name == "" || a.FindGuests == nil {
-		return nil
+		return false, nil
 	}
 
-	told, err := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true})
+	told, err := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true, Latest: true})
 	if err != nil {
-		return err
+		return false, err
 	}
 	all := slices.Concat(told.all, a.storiesOnHost(ctx, q.Name))
 
@@ -202,7 +203,7 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) error {
 	if told.omitted == 0 && len(all) > 0 {
 		q.NameFrom, q.NameUntil = periodOf(all)
 	}
-	return nil
+	return told.mayLag, nil
 }
 
 // periodOf returns a period that includes all rows about some guests. Its end is zero unless they are all gone.

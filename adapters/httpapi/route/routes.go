@@ -173,11 +173,6 @@ func (a *Routes) CheckLedger(ctx context.Context) error {
 	return nil
 }
 
-// IsCurrent reports whether a view has caught up with a ledger that still answers.
-func (a *Routes) IsCurrent(ctx context.Context, lag projections.Lag) bool {
-	return lag.CaughtUp && a.CheckLedger(ctx) == nil
-}
-
 // Ended reports whether a channel is closed.
 func Ended(done <-chan struct{}) bool {
 	select {

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
@@ -88,6 +89,7 @@ func TestCurrentViewEqualsRebuiltViewAtAnyLag(t *testing.T) {
 		requests.View{},
 		status.View{},
 		refusalview.View{},
+		storyview.View{},
 	} {
 		var positions []eventstore.Position
 		for e, err := range store.ReadAll(t.Context(), eventstore.Cursor{}, p.Filter()) {

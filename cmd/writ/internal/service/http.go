@@ -172,6 +172,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		},
 		Ops: ops.Config{
 			Status: status.New(s.views.of(status.View{})), Applied: appliedkeys.New(s.views.of(appliedkeys.View{})),
+			QueueView: s.views.of(&recoveryqueue.Queue{}),
 			ReadTarget: func(ctx context.Context, in op.Intent) (op.Observed, error) {
 				return request.ReadTarget(ctx, s.Host, in)
 			},

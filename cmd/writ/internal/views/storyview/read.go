@@ -18,16 +18,23 @@ import (
 
 // Reader returns a function that reads the record of the guests that had a name or VMID.
 func Reader(runner *projections.Runner) func(context.Context, audit.GuestQuery) (*audit.GuestRecord, error) {
-	return func(ctx context.Context, q audit.GuestQuery) (record *audit.GuestRecord, err error) {
-		err = runner.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
-			record = audit.NewGuestRecord(q.Guest)
+	return func(ctx context.Context, q audit.GuestQuery) (*audit.GuestRecord, error) {
+		record := audit.NewGuestRecord(q.Guest)
+		read := func(view projections.ViewReader) error {
 			r := reader{view: view, into: record, label: nameLabel(strings.TrimSpace(q.Guest))}
 			r.read(ctx, q)
 			if r.err != nil {
 				return fmt.Errorf("read the view stories: %w", r.err)
 			}
 			return nil
-		})
+		}
+
+		if !q.Latest {
+			return record, runner.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error { return read(view) })
+		}
+
+		lag, err := runner.ReadLatest(ctx, true, read)
+		record.MayLag = !lag.CaughtUp
 		return record, err
 	}
 }
