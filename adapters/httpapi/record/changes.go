@@ -75,7 +75,11 @@ func (c *changes) move(to eventstore.Cursor) {
 
 func (a *api) awaitChange(ctx context.Context, in *changesInput) (*changesOutput, error) {
 	a.changes.begin.Do(func() {
-		a.changes.move(a.end(ctx))
+		end, p := a.end(ctx)
+		if p != nil {
+			end = a.QueueLag().Applied // an earlier cursor only wakes the waiters needlessly
+		}
+		a.changes.move(end)
 		go a.watchChanges(a.Stopping) //nolint:contextcheck // all waiters share it, so it outlives the first
 	})
 	newest, moved := a.changes.state()

@@ -123,27 +123,21 @@ func (a *api) beginning(ctx context.Context, in *eventsInput) (eventstore.Cursor
 	case in.From == fromStart || in.From == "":
 		return eventstore.Cursor{}, nil
 	case in.From == fromNow:
-		return a.end(ctx), nil
+		return a.end(ctx)
 	}
 	return a.ReadCursor(ctx, "query.from", in.From)
 }
 
-// maxPassed bounds the events that are read to find the ledger's end.
-const maxPassed = 4096
-
-// end returns a cursor at or shortly before the current end of the ledger.
-func (a *api) end(ctx context.Context) eventstore.Cursor {
-	// The recovery queue has followed the ledger to here.
-	at := a.QueueLag().Applied
-	passed := 0
-	for e, err := range a.Ledger.ReadAll(ctx, at, eventstore.Filter{}) {
-		if err != nil || passed == maxPassed {
-			break // the subscription will report the error
-		}
-		passed++
-		at = eventstore.After(e.Position)
+// end returns the cursor after the ledger's newest event.
+func (a *api) end(ctx context.Context) (eventstore.Cursor, *route.Problem) {
+	newest, err := a.Ledger.Newest(ctx)
+	switch {
+	case err != nil:
+		return eventstore.Cursor{}, a.Fault(ctx, "find the end of the ledger", err)
+	case newest == 0:
+		return eventstore.Cursor{}, nil
 	}
-	return at
+	return eventstore.After(newest), nil
 }
 
 // serveEvents streams events to one subscriber until either side disconnects.

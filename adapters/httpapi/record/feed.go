@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,9 @@ import (
 const (
 	// heartbeat is the interval of keep-alive comments, which show both sides that the connection works.
 	heartbeat = 15 * time.Second
+	// authorizedFor is how long a check of the credential counts. The service reads its tokens twice a second, and a revocation
+	// must take effect within one.
+	authorizedFor = 250 * time.Millisecond
 	// slowAfter is how long a subscriber may stop reading. Unread events wait in the kernel's buffers and in the ledger, never
 	// in memory here.
 	slowAfter = 10 * time.Second
@@ -51,8 +55,9 @@ type feed struct {
 	rc  *http.ResponseController
 	r   *http.Request
 
-	buf      bytes.Buffer
-	deadline time.Time // for the piece that was sent last
+	buf          bytes.Buffer
+	deadline     time.Time // for the piece that was sent last
+	authorizedAt time.Time
 
 	at   eventstore.Cursor // the end of the events that were sent or buffered
 	told eventstore.Cursor // the newest id that was sent
@@ -103,10 +108,6 @@ func (f *feed) run(ctx context.Context) (why departure) {
 				continue // batch it with the events that are already waiting
 			}
 		case <-beat.C:
-			// The token may have been revoked since the stream began.
-			if _, p := f.api.Callers.Authorize(f.r, route.ScopeRead); p != nil {
-				return f.end(p, leftUnauthorized)
-			}
 			f.buf.WriteString(": heartbeat\n")
 			if before := f.told; f.reachedCursor(ctx) != before {
 				fmt.Fprintf(&f.buf, "id: %s\n", f.api.CursorText(f.told))
@@ -220,22 +221,50 @@ func (f *feed) reachedCursor(ctx context.Context) eventstore.Cursor {
 	return f.told
 }
 
-// flush sends the buffer. If that ends the stream, it returns why.
+// flush sends the buffer, if the subscriber may still read. If that ends the stream, it returns why.
 func (f *feed) flush() (why departure) {
 	if f.buf.Len() == 0 {
 		return connected
 	}
+
+	p := f.authorize()
+	if p == nil {
+		return f.sendBuffer()
+	}
+
+	f.buf.Reset()
+	f.bufferEnd(p)
+	return cmp.Or(f.sendBuffer(), leftUnauthorized)
+}
+
+// authorize checks the subscriber's credential again, unless it has just passed.
+func (f *feed) authorize() *route.Problem {
+	now := time.Now()
+	if now.Sub(f.authorizedAt) < authorizedFor {
+		return nil
+	}
+
+	_, p := f.api.Callers.Authorize(f.r, route.ScopeRead)
+	if p == nil {
+		f.authorizedAt = now
+	}
+	return p
+}
+
+// sendBuffer sends the buffer in pieces. That can take long, so the stream may end between two of them.
+func (f *feed) sendBuffer() (why departure) {
 	defer f.buf.Reset()
+
 	for began := time.Now(); f.buf.Len() > 0; {
-		if time.Since(began) > slowAfter {
-			if why := f.mustEnd(); why != connected {
-				return why
-			}
+		why := f.send(f.buf.Next(pieceBytes))
+		if why == connected && f.buf.Len() > 0 {
+			why = f.mustEnd(began)
 		}
-		if why := f.send(f.buf.Next(pieceBytes)); why != connected {
+		if why != connected {
 			return why
 		}
 	}
+
 	err := f.rc.Flush()
 	if err == nil {
 		// Clear the deadline, or HTTP/2 would end the stream when it passes, even with nothing to write.
@@ -244,12 +273,12 @@ func (f *feed) flush() (why departure) {
 	return f.cutOff(err)
 }
 
-// mustEnd returns why the rest of a large event must not be sent, or connected if sending may continue.
-func (f *feed) mustEnd() (why departure) {
-	if f.api.Stopping.Err() != nil {
+// mustEnd returns why the rest of the buffer must not be sent, or connected if sending may continue.
+func (f *feed) mustEnd(began time.Time) (why departure) {
+	if f.api.Stopping.Err() != nil && time.Since(began) > slowAfter {
 		return leftStopping
 	}
-	if _, p := f.api.Callers.Authorize(f.r, route.ScopeRead); p != nil {
+	if f.authorize() != nil {
 		return leftUnauthorized
 	}
 	return connected
@@ -287,15 +316,13 @@ func (f *feed) failed(ctx context.Context, err error) departure {
 
 // end sends the reason and ends the stream.
 func (f *feed) end(p *route.Problem, why departure) departure {
-	body, err := json.Marshal(p, json.Deterministic(true))
-	if err != nil { // unreachable: a problem holds only strings and numbers
-		return why
-	}
+	f.bufferEnd(p)
+	return cmp.Or(f.flush(), why)
+}
+
+func (f *feed) bufferEnd(p *route.Problem) {
+	body, _ := json.Marshal(p, json.Deterministic(true)) // a problem holds only strings and numbers
 	fmt.Fprintf(&f.buf, "event: end\ndata: %s\n\n", body)
-	if failed := f.flush(); failed != "" {
-		return failed
-	}
-	return why
 }
 
 // subscribers limits and counts the streams.
