@@ -18,7 +18,7 @@ type streamsService struct {
 
 	ledger   *ledger // reads the view
 	view     *linkView
-	reads    readLimit
+	reads    *readLimit
 	writer   *writer         // nil: read-only
 	stopping context.Context //nolint:containedctx // ends subscriptions when the server stops
 	encoded  *encodedEvents  // nil if subscribers share no messages
@@ -31,7 +31,7 @@ func (s *streamsService) Read(req *streams.ReadReq, out streams.Streams_ReadServ
 		return err
 	}
 
-	release, err := s.reads.acquire()
+	release, err := s.reads.acquire(out.Context())
 	if err != nil {
 		return err
 	}

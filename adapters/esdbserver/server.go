@@ -43,7 +43,8 @@ type Config struct {
 	Clock func() time.Time
 	// Options override the server's gRPC options. Interceptors run after authentication.
 	Options []grpc.ServerOption
-	// MaxReads limits the open subscriptions and reads of all clients. Further ones get RESOURCE_EXHAUSTED. 0: no limit.
+	// MaxReads limits the open subscriptions and reads of all clients. Further ones get RESOURCE_EXHAUSTED, except for 64
+	// on connections that hold few. 0: no limit.
 	MaxReads int
 	// MaxReadsSetting is the name under which that error tells operators to raise the limit.
 	MaxReadsSetting string

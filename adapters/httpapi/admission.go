@@ -4,8 +4,8 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/writ-pve/writ/adapters/httpapi/internal/slots"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/internal/slots"
 )
 
 // maxPolls limits the calls of the routes that programs poll, all of which can wait.

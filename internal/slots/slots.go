@@ -62,3 +62,16 @@ func (p *Pool) release(h Holder) {
 		delete(p.held, h)
 	}
 }
+
+// Largest returns the holder with the most slots, and their number.
+func (p *Pool) Largest() (largest Holder, held int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	for h, n := range p.held {
+		if n > held {
+			largest, held = h, n
+		}
+	}
+	return largest, held
+}
