@@ -40,6 +40,9 @@ func All() (map[string]*jsonschema.Schema, error) {
 		s.Schema = dialect
 		s.Title = row.Type
 		s.Description = describe(row)
+		if row.Stream == op.StreamPrefix {
+			describeMembers(row.Type, s)
+		}
 		schemas[row.Type] = s
 	}
 	return schemas, nil

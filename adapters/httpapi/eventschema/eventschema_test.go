@@ -149,3 +149,32 @@ func TestSchemasRejectWrongEvents(t *testing.T) {
 		}
 	})
 }
+
+func TestEveryMemberOfAnOpsEventsIsDescribed(t *testing.T) {
+	schemas, err := eventschema.All()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var check func(path string, s *jsonschema.Schema)
+	check = func(path string, s *jsonschema.Schema) {
+		if s.Items != nil {
+			check(path, s.Items)
+		}
+		for name, member := range s.Properties {
+			if member.Description == "" {
+				t.Errorf("%s.%s has no description: add it to opmembers.go", path, name)
+			}
+			check(path+"."+name, member)
+		}
+	}
+	for _, row := range catalog.Rows() {
+		if row.Stream == op.StreamPrefix {
+			check(row.Type, schemas[row.Type])
+		}
+	}
+
+	if fenced := schemas[op.TypeFenced].Properties; fenced["at"].Description == fenced["void_at"].Description {
+		t.Error("two members of one Go type share a description")
+	}
+}
