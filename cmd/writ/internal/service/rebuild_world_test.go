@@ -178,7 +178,7 @@ func TestListsSayWhatTheyLack(t *testing.T) {
 		want := func(incomplete bool, paths ...string) {
 			t.Helper()
 			for _, path := range paths {
-				_, text := askDuringBuild(w, "", "GET", w.Service.URL+path, "")
+				_, text := askDuringBuild(w, "stories", "GET", w.Service.URL+path, "")
 				if strings.Contains(text, `"incomplete"`) != incomplete || !strings.Contains(text, `"nonce"`) {
 					t.Errorf("GET %s: got %s, want rows, and incomplete: %t", path, text, incomplete)
 				}
