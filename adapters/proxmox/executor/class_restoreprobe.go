@@ -81,7 +81,11 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 
 // lostGuestText tells people that the guest can't be saved.
 func lostGuestText(p *Probe) string {
-	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: "+
+	return "the guest that was there is lost, and " + notRestoredText(p)
+}
+
+func notRestoredText(p *Probe) string {
+	return fmt.Sprintf("%s is not restored; the backup is untouched: "+
 		"read the cause in the task's log, and restore again in Proxmox VE, from an older backup if this one is damaged", p.Attempt.archive())
 }
 
@@ -173,8 +177,13 @@ func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome, "task "+migration+
 			" has migrated the guest since: check its log, as the guest may now be in another cluster"), nil
 	}
+
 	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
-	return partlyRestored(s, residue, append([]string{s.Gone, s.taskOutcome, lostGuestText(p)}, reasons...)...), nil
+	loss := lostGuestText(p)
+	if slices.ContainsFunc(residue, func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) }) {
+		loss = "the container's configuration is lost, and " + notRestoredText(p)
+	}
+	return partlyRestored(s, residue, append([]string{s.Gone, s.taskOutcome, loss}, reasons...)...), nil
 }
 
 // sameDisks reports whether a guest still has its volumes and, if it is a machine, its generation id.
@@ -312,9 +321,12 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 	old := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return !slices.Contains(p.Before.Volumes, volid) })
 	made := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) })
 	if len(old) > 0 {
-		reasons = append(reasons,
-			"these of its volumes are still listed, and no configuration refers to them "+
-				"(under the same name they may be new and empty): "+strings.Join(old, ", "))
+		content := "under the same name they may be new and empty"
+		if p.Guest.Type == op.LXC { // its new volumes are made first, so they get other names
+			content = "they may still hold the container's data, so check them before you delete them"
+		}
+		reasons = append(reasons, fmt.Sprintf("these of its volumes are still listed, and no configuration refers to them (%s): %s",
+			content, strings.Join(old, ", ")))
 	}
 	if len(made) > 0 {
 		reasons = append(reasons,
