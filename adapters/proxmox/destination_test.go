@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -52,7 +53,7 @@ func TestDeadDestinationIsRefusedAndNamed(t *testing.T) {
 
 				want := "storage dead is not active"
 				if dead.Type == "lvm" && shares == 3 { // only the node's list would show it
-					want = "whether storage dead can take the disks, and that answer also waits for nas0, nas1, nas2"
+					want = "also waits for nas0, nas1, nas2"
 				}
 				if why := r.whyNoRestoreOnto("dead"); !strings.Contains(why, want) {
 					t.Errorf("%s beside %d silent shares: got %q, want %q", name, shares, why, want)
@@ -62,7 +63,7 @@ func TestDeadDestinationIsRefusedAndNamed(t *testing.T) {
 	}
 }
 
-func TestNodeDecidesIfStoragesOwnListFails(t *testing.T) {
+func TestNodeNeverOverrulesDestinationsFailedList(t *testing.T) {
 	for name, fault := range map[string]cluster.Fault{
 		"unfamiliar error": {Kind: cluster.FaultAnswer, Status: 500, Reason: "rbd error"},
 		"no answer":        {Kind: cluster.FaultHold, Point: cluster.PointQueue, Delay: time.Minute},
@@ -75,13 +76,59 @@ func TestNodeDecidesIfStoragesOwnListFails(t *testing.T) {
 
 			for _, off := range []bool{true, false} {
 				r.addForDisks("ceph", pvesim.Storage{Type: "rbd", Shared: true, Offline: off})
-				if why := r.whyNoRestoreOnto("ceph"); (why != "") != off {
+				if why := r.whyNoRestoreOnto("ceph"); !strings.Contains(why, "the check of storage ceph has failed") {
 					t.Errorf("%s, off %t: got %q", name, off, why)
 				}
 				clocktest.Pass(time.Minute)
 			}
 			if fault.Kind == cluster.FaultHold && lists.Hits() != 1 {
 				t.Errorf("got %d hanging lists, want 1", lists.Hits())
+			}
+		})
+	}
+}
+
+func TestOnlyListInSameLookCountsDuringPauseAfterHang(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.addForDisks("ceph", pvesim.Storage{Type: "rbd", Shared: true})
+		_, err := r.Sim.Inject(cluster.Fault{
+			Kind: cluster.FaultAnswer, Path: "/nodes/*/storage/ceph/content", Status: 596, Reason: "Connection timed out",
+		})
+		r.must(err)
+		r.whyNoRestoreOnto("ceph")
+
+		again := api.FormatTime(time.Now().Add(5 * time.Minute))
+		if why := r.whyNoRestoreOnto("ceph"); !strings.Contains(why, again) {
+			t.Errorf("got %q, want the end of the pause, %s", why, again)
+		}
+
+		r.must(r.Sim.AddVolume(pvesim.Volume{VolID: "ceph:vm-107-disk-7", Node: "pve1", Size: 1 << 30}))
+		r.Sim.EditGuest(107, map[string]string{"scsi7": "ceph:vm-107-disk-7,size=1G"})
+		if why := r.whyNoRestoreOnto("ceph"); why != "" {
+			t.Errorf("got %q, want that the list of the guest's disks counts", why)
+		}
+	})
+}
+
+func TestUnreadableBackupNeedsNamedStorage(t *testing.T) {
+	for _, status := range []int{500, 596} {
+		withBackupServer(t, func(t *testing.T, r *serverRig) {
+			_, err := r.Sim.Inject(cluster.Fault{
+				Kind: cluster.FaultAnswer, Path: "/nodes/*/vzdump/extractconfig", Status: status, Reason: "wrong key", Times: -1,
+			})
+			r.must(err)
+
+			if why := r.whyNoRestoreOnto(""); !strings.Contains(why, "wrong key") {
+				t.Errorf("%d without a storage: got %q, want the host's reason", status, why)
+			}
+			if why := r.whyNoRestoreOnto("local-lvm"); why != "" {
+				t.Errorf("%d with a storage: got %q, want no obstacle", status, why)
+			}
+
+			in := proxmoxtest.RestoreOf(pvesim.QEMU, r.archive)
+			in.Params.Storage = ""
+			if got := fmt.Sprint(r.planWithin(0, in).Warnings()); !strings.Contains(got, op.AdviceUnproven) {
+				t.Errorf("%d: got %s, want a warning about the destination", status, got)
 			}
 		})
 	}
@@ -132,19 +179,23 @@ func TestManyChecksOfSilentShareHoldOneWorker(t *testing.T) {
 }
 
 func TestPlanWarnsIfDisksDoNotFit(t *testing.T) {
+	thick := pvesim.Storage{Type: "lvm"}
 	for name, c := range map[string]struct {
 		kind    pvesim.Kind
 		from    string
+		to      pvesim.Storage
 		percent int64
-		warns   bool
+		warning string
 	}{
-		"full":                            {pvesim.QEMU, "local-lvm", 99, true},
-		"enough room":                     {pvesim.QEMU, "local-lvm", 1, false},
-		"a machine's old disk goes first": {pvesim.QEMU, "san", 99, false},
-		"a container's goes last":         {pvesim.LXC, "san", 99, true},
+		"full":                            {pvesim.QEMU, "local-lvm", thick, 99, "the machine is then lost"},
+		"full and thin":                   {pvesim.QEMU, "local-lvm", pvesim.Storage{Type: "lvmthin"}, 99, "may not fit"},
+		"enough room":                     {pvesim.QEMU, "local-lvm", thick, 1, ""},
+		"a machine's old disk goes first": {pvesim.QEMU, "san", thick, 99, ""},
+		"unless it is overwritten":        {pvesim.QEMU, "san", pvesim.Storage{Type: "lvm", SafeRemove: true}, 99, "don't fit"},
+		"a container's goes last":         {pvesim.LXC, "san", thick, 99, "loses its configuration"},
 	} {
 		withBackupServer(t, func(t *testing.T, r *serverRig) {
-			r.addForDisks("san", pvesim.Storage{Type: "lvm"})
+			r.addForDisks("san", c.to)
 			r.Sim.FillStorage("san", c.percent)
 			r.Sim.DestroyGuest(107)
 			r.Guest(c.kind, func(g *pvesim.Guest) { g.Disks = []string{c.from + ":50"} })
@@ -153,7 +204,8 @@ func TestPlanWarnsIfDisksDoNotFit(t *testing.T) {
 
 			p := r.planWithin(0, in)
 			warnings := fmt.Sprint(p.Warnings())
-			if strings.Contains(warnings, "storage san (50 GiB needed") != c.warns || len(p.Obstacles) > 0 {
+			warns := strings.Contains(warnings, "storage san (50 GiB needed")
+			if warns != (c.warning != "") || !strings.Contains(warnings, c.warning) || len(p.Obstacles) > 0 {
 				t.Errorf("%s: got the warnings %s and the obstacles %q", name, warnings, p.Obstacles)
 			}
 		})

@@ -72,9 +72,10 @@ func (x *planner) describeBackups(ctx context.Context) {
 		if storages := x.seen.Archive.StoragesUnchecked; len(storages) > 0 {
 			addNote(&subject.PlanItem, op.NoteUncheckedStorages+strings.Join(storages, ", "))
 		}
-		if shortages := x.spaceShortages(ctx, subject.archive); len(shortages) > 0 {
-			addNote(&subject.PlanItem, op.NoteNoRoom+strings.Join(shortages, ", "))
+		if why := x.seen.Archive.Unproven; why != "" {
+			addNote(&subject.PlanItem, op.NoteUnproven+strings.ReplaceAll(why, ";", ",")) // a semicolon ends a note
 		}
+		x.noteShortages(ctx, subject)
 		if subject.err != nil {
 			addNote(&subject.PlanItem, op.NoteUnread)
 		}

@@ -1,8 +1,10 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,29 +13,43 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// spaceShortages describes the storages that have less room than a restore's disks. That only warrants a warning: thin storages
-// just need room for the data, and the nodes' reports can be minutes old.
-func (x *planner) spaceShortages(ctx context.Context, a inventory.Archive) (shortages []string) {
+// noteShortages notes the storages that have less room than a restore's disks. That only warrants a warning: thin storages just
+// need room for the data, people can free room, and the nodes' reports can be minutes old.
+func (x *planner) noteShortages(ctx context.Context, b *backup) {
 	uses, err := x.host.StorageUses(ctx)
-	if err != nil {
+	defined, unread := x.storages(ctx)
+	if err := cmp.Or(err, unread); err != nil {
 		x.unread("whether the backup's disks fit their storage", err)
-		return nil
+		return
 	}
 
+	shortages := make(map[string][]string) // by phrase
 	for _, u := range uses {
-		needed := a.SpaceNeeded(x.in.Params, u)
-		room := max(0, int64(u.Size-u.Used)) + x.freedFirst(a, u.Storage)
-		if u.Node == x.seen.Node && u.Size > 0 && needed > room {
-			shortages = append(shortages, fmt.Sprintf("%s (%s needed, room for %s)", u.Storage, text.Bytes(needed), text.Bytes(room)))
+		needed := b.archive.SpaceNeeded(x.in.Params, u)
+		room := max(0, int64(u.Size-u.Used)) + x.freedFirst(b.archive, u.Storage, defined)
+		if u.Node != x.seen.Node || u.Size <= 0 || needed <= room {
+			continue
 		}
+
+		phrase := op.NoteNoRoom
+		if u.Type == "lvm" {
+			phrase = op.NoteTooLarge
+		}
+		shortage := fmt.Sprintf("%s (%s needed, room for %s)", u.Storage, text.Bytes(needed), text.Bytes(room))
+		shortages[phrase] = append(shortages[phrase], shortage)
 	}
-	slices.Sort(shortages)
-	return shortages
+
+	for _, phrase := range slices.Sorted(maps.Keys(shortages)) {
+		slices.Sort(shortages[phrase])
+		addNote(&b.PlanItem, phrase+strings.Join(shortages[phrase], ", "))
+	}
 }
 
-// freedFirst returns how many bytes a restore frees on a storage before it creates disks. A container's old volumes go last.
-func (x *planner) freedFirst(a inventory.Archive, storage string) (freed int64) {
-	if x.seen.Type != op.QEMU {
+// freedFirst returns how many bytes a restore frees on a storage before it creates disks. A container's old volumes go last. With
+// saferemove, a second task overwrites the old disks, and the restore doesn't wait for it (pve-storage LVMPlugin.pm#free_image).
+func (x *planner) freedFirst(a inventory.Archive, storage string, defined []inventory.Storage) (freed int64) {
+	freesLater := slices.ContainsFunc(defined, func(s inventory.Storage) bool { return s.Name == storage && bool(s.SafeRemove) })
+	if x.seen.Type != op.QEMU || freesLater {
 		return 0
 	}
 

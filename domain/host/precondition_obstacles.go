@@ -45,6 +45,14 @@ func storagesOff(seen op.Observed) op.Obstacles {
 		"%s, so the restore can't create its disks: choose another storage, or bring that one back", list(seen.Archive.StoragesOff))}
 }
 
+// UnprovenDestination returns why a restore must not be sent yet. That is temporary, so it isn't among the results of [Unmet].
+func UnprovenDestination(seen op.Observed) op.Obstacle {
+	if seen.Archive == nil || seen.Archive.Unproven == "" {
+		return op.Obstacle{}
+	}
+	return op.Obstaclef(op.FieldDestination, "%s. %s", seen.Archive.Unproven, op.AdviceUnproven)
+}
+
 // QuickObstacles returns the obstacles that a guest's configuration and status show: finding the others takes longer.
 func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	var why op.Obstacles

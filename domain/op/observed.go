@@ -186,6 +186,8 @@ type VolumeSeen struct {
 	// is unknown. Neither is recorded.
 	StoragesOff       []string `json:"-"`
 	StoragesUnchecked []string `json:"-"`
+	// Unproven says why the destinations of that restore aren't proven to work. It isn't recorded.
+	Unproven string `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
 	Recreated string `json:"-"`
 	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected means that this guest

@@ -22,6 +22,8 @@ const (
 	FieldUsers      = "users"         // other guests that use the guest's disks
 	FieldRootOnly   = "root_only"     // settings in a backup that no token can restore
 	FieldStorageOff = "storage_off"   // a storage that must take the disks of a restore
+
+	FieldDestination = "destination" // such a storage that isn't proven to work
 )
 
 // An Obstacle is something that stops an op. Only its field may decide anything. Records and the API hold it as one string,

@@ -26,6 +26,10 @@ const (
 	NoteDrops = "DROPS "
 	// NoteUncheckedStorages precedes the storages that must take a restore's disks, and may be off.
 	NoteUncheckedStorages = "can't tell the state of storage "
+	// NoteUnproven precedes the reason why a restore's destinations aren't proven to work.
+	NoteUnproven = "destination unproven: "
+	// NoteTooLarge is NoteNoRoom for thick storages, where the restore is bound to fail.
+	NoteTooLarge = "doesn't fit on storage "
 	// NoteNoRoom precedes the storages that have less room than a restore's disks.
 	NoteNoRoom = "may not fit on storage "
 	// GapBackups begins PlanGap.What if backups could not be listed.

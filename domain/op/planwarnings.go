@@ -126,6 +126,50 @@ func (i PlanItem) driveText() string {
 	return i.NotRestored.Drive + " (" + strings.Join(about, ", ") + ")"
 }
 
+// AdviceUnproven follows the reason why a restore's destination isn't proven to work.
+const AdviceUnproven = "A restore is only sent once its destination is proven to work. " +
+	"If you can't wait for that, choose another storage, or restore to a free VMID"
+
+// destinationWarnings judges the storages that must take the disks of the restored backup.
+func (p Plan) destinationWarnings(archive PlanItem) (all []Warning) {
+	unchecked := archive.noteAfter(NoteUncheckedStorages)
+	cause := archive.noteAfter(NoteUnproven)
+	if unchecked != "" || cause != "" {
+		all = append(all, unprovenWarning(unchecked, cause))
+	}
+
+	if storages := archive.noteAfter(NoteTooLarge); storages != "" {
+		loss := "the machine is then lost"
+		if p.Target.Guest != nil && p.Target.Guest.Type == LXC {
+			loss = "the container then loses its configuration"
+		}
+		all = append(all, Warning{
+			Title: "The disks don't fit on storage " + storages,
+			Text:  "Thick LVM needs room for whole disks. The restore fails unless room is freed first, and " + loss + ".",
+		})
+	}
+
+	if storages := archive.noteAfter(NoteNoRoom); storages != "" {
+		all = append(all, Warning{
+			Title: "The disks may not fit on storage " + storages,
+			Text:  "If space runs out, the restore fails, and the guest is lost. A thin storage only needs room for the data.",
+		})
+	}
+	return all
+}
+
+// unprovenWarning needs the storages or the cause. The plans of earlier versions have no cause.
+func unprovenWarning(storages, cause string) Warning {
+	w := Warning{Title: "The destination couldn't be checked", Text: AdviceUnproven + "."}
+	if storages != "" {
+		w.Title = "Storage " + storages + " couldn't be checked"
+	}
+	if cause != "" {
+		w.Text = text.Capitalize(cause) + ". " + w.Text
+	}
+	return w
+}
+
 // archiveWarnings judges the backup that is restored, whatever newer ones contain.
 func (p Plan) archiveWarnings() (all []Warning) {
 	at := slices.IndexFunc(p.Remains, PlanItem.IsRestored)
@@ -137,18 +181,7 @@ func (p Plan) archiveWarnings() (all []Warning) {
 	if archive.Damaged() {
 		all = append(all, Warning{Title: "The backup is damaged", Text: "Its last verification failed."})
 	}
-	if storages := archive.noteAfter(NoteUncheckedStorages); storages != "" {
-		all = append(all, Warning{
-			Title: "Storage " + storages + " couldn't be checked",
-			Text:  "If it is off, the restore fails, and the guest may be lost. Check it in Proxmox VE first.",
-		})
-	}
-	if storages := archive.noteAfter(NoteNoRoom); storages != "" {
-		all = append(all, Warning{
-			Title: "The disks may not fit on storage " + storages,
-			Text:  "If space runs out, the restore fails, and the guest is lost. A thin storage only needs room for the data.",
-		})
-	}
+	all = append(all, p.destinationWarnings(archive)...)
 	if settings := archive.noteAfter(NoteDrops); settings != "" {
 		all = append(all, Warning{
 			Title: "The container will lose " + settings,
@@ -158,7 +191,7 @@ func (p Plan) archiveWarnings() (all []Warning) {
 	if archive.isUnread() {
 		all = append(all, Warning{
 			Title: "The backup's configuration can't be read",
-			Text:  "If the backup is damaged, needs a storage that is off, or has settings that only root@pam can restore, the guest may be lost.",
+			Text:  "If the backup is damaged, or has settings that only root@pam can restore, the guest may be lost.",
 		})
 	}
 

@@ -27,6 +27,7 @@ type cacheEntry struct {
 	submitAt     time.Time   // not earlier
 	dirty        bool        // the op may have an end that the request lacks
 	isGuestOrder bool        // the guest's stream drives the request
+	isAside      bool        // see reconcileAside
 	tooFewUnder  uint64      // serial of the policy by which the approvals are too few; 0: unknown
 	problem      op.Obstacle // why the op could not be submitted, for readers
 

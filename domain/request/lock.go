@@ -37,9 +37,9 @@ func lockObstacle(seen op.Observed) op.Obstacle {
 }
 
 // holdForGuest reports whether an approved request must not be submitted now. Either its guest is locked, or it is a shutdown that
-// has become pointless. Both checks share one read of the guest.
+// would be pointless. Both checks share one read of the guest.
 func (d *Desk) holdForGuest(ctx context.Context, h History, o *op.Op) (bool, error) {
-	if d.pausesForLock(h.Made.Nonce) {
+	if d.pausesBetweenLooks(h.Made.Nonce) {
 		return true, nil
 	}
 
@@ -60,15 +60,15 @@ func (d *Desk) holdForGuest(ctx context.Context, h History, o *op.Op) (bool, err
 		d.waitForLock(ctx, h, o, seen)
 		return true, nil
 	case hasNext:
-		return d.cancelIfPointless(ctx, h.Made.Nonce, next, seen)
+		return d.holdShutdown(ctx, h, o, next, seen)
 	}
 	return false, nil
 }
 
-// pausesForLock reports whether it is too early for the next look at a request's locked guest.
-func (d *Desk) pausesForLock(n op.Nonce) bool {
+// pausesBetweenLooks reports whether it is too early for the next look at a request's locked guest or unproven destination.
+func (d *Desk) pausesBetweenLooks(n op.Nonce) bool {
 	entry := d.cachedRequest(n)
-	return entry.problem.On(op.FieldLockWait) && d.cfg.Clock.Now().Before(entry.submitAt)
+	return entry.problem.On(op.FieldLockWait, op.FieldDestination) && d.cfg.Clock.Now().Before(entry.submitAt)
 }
 
 // waitForLock postpones a request, and tells its readers why.

@@ -137,6 +137,10 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 		return op.Obstacles{op.Obstaclef(fieldUnchecked, "a storage can't be read, so it is unclear whether another guest uses the same disks")}
 	}
 
+	if why := host.UnprovenDestination(seen); why.Exists() && len(found.Without(op.FieldStatus)) == 0 {
+		return op.Obstacles{op.Obstaclef(fieldUnchecked, "%s", why.Text)}
+	}
+
 	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
 		found = found.Without(op.FieldClones)
 	}

@@ -47,6 +47,9 @@ func (d *Desk) reconcileRequests(ctx context.Context, epoch, policy uint64) erro
 		if ctx.Err() != nil {
 			break
 		}
+		if d.reconcileAside(ctx, epoch, n) {
+			continue
+		}
 		if err := d.reconcileRequest(ctx, epoch, n); err != nil && d.setProblem(n, op.Because(err.Error())) {
 			errs = append(errs, fmt.Errorf("request %s: %w", n.Short(), err))
 		}

@@ -168,37 +168,37 @@ func (d *Desk) requestAfter(ctx context.Context, stop signedop.Document) History
 // The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
 const alreadyOff = "the guest is already off, so its removal or restore can't follow this shutdown: make a new request"
 
-// cancelIfPointless voids a shutdown if the removal or restore that needs it can't run. It reports whether that is the case.
-func (d *Desk) cancelIfPointless(ctx context.Context, stop op.Nonce, next History, seen op.Observed) (bool, error) {
-	why := d.whyPointless(ctx, next, seen)
-	if why == "" {
-		return false, nil
-	}
-
-	defer d.recheckAll() // the next request ends with its shutdown
-	return true, d.void(ctx, stop, bin.ByStop, why)
-}
-
-func (d *Desk) whyPointless(ctx context.Context, next History, seen op.Observed) string {
+// holdShutdown reports whether a shutdown must not be submitted now. It voids the shutdown if the removal or restore that needs it
+// can't run, and postpones it while the destination of that restore is unproven.
+func (d *Desk) holdShutdown(ctx context.Context, stop History, o *op.Op, next History, seen op.Observed) (bool, error) {
 	if seen.Status == "stopped" {
-		return alreadyOff
-	}
-
-	cause := d.whyBoundToFail(ctx, next)
-	if cause == "" {
-		return ""
+		return true, d.cancelShutdown(ctx, stop, alreadyOff)
 	}
 
 	what := "restore"
 	if isDeletion(next.Order) {
 		what = "removal"
 	}
-	return "the guest wasn't shut down, because its " + what + " can't run: " + cause
+
+	failure, unproven := d.forecast(ctx, next)
+	switch {
+	case failure != "":
+		return true, d.cancelShutdown(ctx, stop, "the guest wasn't shut down, because its "+what+" can't run: "+failure)
+	case unproven.Exists():
+		d.waitForDestination(ctx, stop, o, unproven)
+		return true, nil
+	}
+	return false, nil
 }
 
-// whyBoundToFail returns why a request wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass
-// between the request and its shutdown, in which the guest and the policy may change.
-func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
+func (d *Desk) cancelShutdown(ctx context.Context, stop History, why string) error {
+	defer d.recheckAll() // the next request ends with its shutdown
+	return d.void(ctx, stop.Made.Nonce, bin.ByStop, why)
+}
+
+// forecast returns why a request wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass between the
+// request and its shutdown, in which the guest and the policy may change. Unproven says why a restore couldn't be sent yet.
+func (d *Desk) forecast(ctx context.Context, h History) (failure string, unproven op.Obstacle) {
 	timeout := shortHostTimeout
 	if h.Order.Class == op.RestoreOverwrite {
 		timeout = hostTimeout // its backup server has a queue, and a silent destination takes ten seconds
@@ -209,13 +209,13 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	p, _ := d.policy(ctx) // without it, the status predicts nothing
 	in, err := d.loader().Load(ctx, h.Made.Nonce)
 	if err != nil {
-		return ""
+		return "", whyUnproven(h, op.Observed{}, err)
 	}
 	if facts, err := d.cfg.Host.Facts(ctx, h.Order.Target); err == nil {
 		in.Facts = facts
 	}
 	if s := StatusOf(in, p, d.cfg.Clock.Now()); s.IsOver() || s.Blocked {
-		return cmp.Or(s.Why, "it has ended")
+		return cmp.Or(s.Why, "it has ended"), op.Obstacle{}
 	}
 
 	doc := h.Order
@@ -224,14 +224,18 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 	}
 	doc.SetAside = ""
 	seen, found, err := d.observeFor(ctx, doc, h.Made.Plan, timeout)
-	if err != nil || !seen.Found || seen.HasTemporaryLock() {
-		return ""
+	unproven = whyUnproven(h, seen, err)
+	switch {
+	case err != nil || !seen.Found || seen.HasTemporaryLock():
+		return "", unproven
+	case h.hasWait():
+		return whyWaitFails(h, in.Guest, seen, found), unproven
 	}
+	return whyFailsOnceStopped(doc, seen), unproven
+}
 
-	if !h.hasWait() {
-		return whyFailsOnceStopped(doc, seen)
-	}
-
+// whyWaitFails returns why the wait of a request's guest would end without its op; empty if nothing proves that.
+func whyWaitFails(h History, g bin.Guest, seen op.Observed, found op.Obstacles) string {
 	fatal := []string{op.FieldExpect} // other obstacles only delay a waiting guest
 	if h.inBin() {
 		fatal = append(fatal, op.FieldProtection)
@@ -240,10 +244,10 @@ func (d *Desk) whyBoundToFail(ctx context.Context, h History) string {
 		return found[i].String()
 	}
 
-	if in.Guest.Request != h.Made.Nonce {
+	if g.Request != h.Made.Nonce {
 		return ""
 	}
-	return in.Guest.ChangedSinceRequest(seen)
+	return g.ChangedSinceRequest(seen)
 }
 
 // whyFailsOnceStopped returns the first obstacle that neither a shutdown nor time can cure; empty if there is none.

@@ -78,7 +78,7 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 		}
 	default:
 		in.destroyedBy = d.opThatDestroyedGuest(ctx, h.Order.Target, h.Made.At)
-		if why := d.problemOf(ctx, &in); h.waits() || why.On(op.FieldLockWait) {
+		if why := d.problemOf(ctx, &in); h.waits() || why.On(op.FieldLockWait, op.FieldDestination) {
 			in.Obstacle = why
 		} else {
 			in.Remark = why.String()
@@ -88,7 +88,7 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	if in.AwaitsShutdown {
 		why := d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)})
 		in.Remark = why.String()
-		if why.On(op.FieldBackupWait) {
+		if why.On(op.FieldBackupWait, op.FieldDestination) {
 			in.Remark = why.Text
 		}
 	}

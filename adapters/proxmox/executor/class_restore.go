@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -116,61 +115,6 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
 	return seenOrUnsettled(a.Intent.Target, seen, err)
-}
-
-const (
-	// archiveTimeout limits the retries for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
-	archiveTimeout = 15 * time.Second
-	archivePause   = time.Second
-	// targetsTimeout is like archiveTimeout, but applies to the storages. It allows for a node's list that waits for two silent
-	// NFS shares.
-	targetsTimeout = 24 * time.Second
-)
-
-// checkArchive adds to seen.Archive what would make its restore fail: its settings, and the storages that must take its disks.
-func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) error {
-	launches := a.Nonce != ""
-	archive, err := archiveInTime(ctx, h, seen, launches)
-	if err != nil {
-		return err
-	}
-	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
-
-	limited, cancel := context.WithTimeout(ctx, targetsTimeout)
-	defer cancel()
-	off, unchecked := h.CheckStorages(limited, seen.Node, archive.Targets(a.Intent.Params))
-	seen.Archive.StoragesOff = off
-	seen.Archive.StoragesUnchecked = unchecked
-
-	// A check that fails is no obstacle: the plan warns of it. But one that hangs shows that some storage is off, maybe this one.
-	if launches && limited.Err() != nil && len(unchecked) > 0 && len(off) == 0 {
-		suspects := ""
-		if shares := h.SharesForDisks(ctx, seen.Node); len(shares) > 0 {
-			suspects = ", and that answer also waits for " + strings.Join(shares, ", ")
-		}
-		return fmt.Errorf("node %s doesn't say within %s whether storage %s can take the disks%s: "+
-			"disable the storages that are off, choose another storage, or restore to a free VMID",
-			seen.Node, targetsTimeout, strings.Join(unchecked, ", "), suspects)
-	}
-	return nil
-}
-
-// archiveInTime returns a backup's configuration, or an empty one. One that the host can't read in time is no obstacle, because this
-// may be the only backup, and the plan warns of it. A launch retries until then, so that a brief outage doesn't hide an id map.
-// An error means that the host wasn't even asked.
-func archiveInTime(ctx context.Context, h *inventory.Cluster, seen op.Observed, launches bool) (inventory.Archive, error) {
-	retrying, cancel := context.WithTimeout(ctx, archiveTimeout)
-	defer cancel()
-
-	archive, err := h.ReadArchiveBriefly(ctx, seen.Node, seen.Archive.ID)
-	if inventory.HadNoTurn(err) {
-		return archive, err
-	}
-
-	for launches && api.Unavailable(err) && inventory.Wait(retrying, archivePause) == nil {
-		archive, err = h.ReadArchiveBriefly(retrying, seen.Node, seen.Archive.ID)
-	}
-	return archive, nil
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,

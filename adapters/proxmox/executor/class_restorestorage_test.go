@@ -32,7 +32,7 @@ func TestStorageThatIsOffOnlyStopsRestoresOntoIt(t *testing.T) {
 	}
 }
 
-func TestRestoreOntoUncheckedStorageOnlyWarns(t *testing.T) {
+func TestUncheckedStorageWarnsSignersAndStopsAttempts(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, false)
 	r.NAS()
 	r.Guest(pvesim.QEMU)
@@ -46,7 +46,19 @@ func TestRestoreOntoUncheckedStorageOnlyWarns(t *testing.T) {
 	if got := fmt.Sprint(p.Warnings()); len(p.Obstacles) > 0 || !strings.Contains(got, "Storage nas couldn't be checked") {
 		t.Errorf("got the obstacles %q and the warnings %s, want only a warning", p.Obstacles, got)
 	}
-	r.Order(in).Play().Want(t, "none", op.EffectDone)
+
+	_, err := r.Host.Executors()[in.Class].Observe(t.Context(), host.Attempt{Nonce: proxmoxtest.Nonce, Intent: in})
+	if err == nil || !strings.Contains(err.Error(), "storage nas has failed (596") {
+		t.Errorf("got %v, want the storage and its error", err)
+	}
+}
+
+func TestContainersOldVolumeMayHoldDataAfterFailedRestore(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	o := r.Restore(pvesim.LXC)
+
+	r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageAllocate + "0", Text: "no space"})
+	o.Play().Want(t, "none", op.EffectPartial, "configuration is lost", "may still hold the container's data", "vm-107-disk-0")
 }
 
 func TestHostsRefusalOfContainersStorageIsDefinite(t *testing.T) {

@@ -27,6 +27,13 @@ func (h *hangLog) forget(name string) {
 	delete(h.last, name)
 }
 
+// lastOf returns when a name was last noted; zero if it wasn't.
+func (h *hangLog) lastOf(name string) time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.last[name]
+}
+
 // within returns the names that were noted less than a period ago.
 func (h *hangLog) within(period time.Duration) (names []string) {
 	h.mu.Lock()

@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -25,7 +24,7 @@ import (
 const (
 	// ownListTimeout is how long a storage has to answer. The host needs ten seconds to find that an NFS server is off.
 	ownListTimeout = 12 * time.Second
-	// hungListPause is how long only the node is asked about a shared storage whose list has hung. That list may still hold a worker.
+	// hungListPause is how long a shared storage isn't asked after its list has hung. That list may still hold a worker.
 	hungListPause = 5 * time.Minute
 )
 
@@ -60,10 +59,7 @@ func (cl *Cluster) IsStorageActive(ctx context.Context, node, storage string) (b
 
 // isActive is IsStorageActive for a known storage. Owner is a guest whose disks the look lists anyway, or 0.
 func (cl *Cluster) isActive(ctx context.Context, node string, s Storage, owner int) (bool, error) {
-	answers := new(sync.Map)
-	if look := host.LookOf(ctx); look != nil {
-		answers = &look.Answers
-	}
+	answers := answersOf(ctx)
 	key := activeStorage{node, s.Name}
 	if state, known := answers.Load(key); known {
 		return state == stateActive, nil
@@ -78,13 +74,19 @@ func (cl *Cluster) isActive(ctx context.Context, node string, s Storage, owner i
 	return state == stateActive, nil
 }
 
+// answersOf returns the answers of the context's look, or an empty map if there is no look.
+func answersOf(ctx context.Context) *sync.Map {
+	if look := host.LookOf(ctx); look != nil {
+		return &look.Answers
+	}
+	return new(sync.Map)
+}
+
 // readState returns stateActive or stateOff.
 func (cl *Cluster) readState(ctx context.Context, node string, s Storage, owner int) (storageState, error) {
 	brief, cancel := context.WithTimeout(ctx, ownListTimeout)
 	defer cancel()
-	state, unlisted := joinRead(brief, &cl.stateReads, contentPath(node, s.Name), func(ctx context.Context) (storageState, error) {
-		return cl.askStorage(ctx, node, s, owner)
-	})
+	state, unlisted := cl.joinList(brief, node, s, owner)
 	if state != stateUnproven {
 		return state, nil
 	}
@@ -99,21 +101,26 @@ func (cl *Cluster) readState(ctx context.Context, node string, s Storage, owner 
 	return stateActive, unlisted // the node's list omits storages with other content types
 }
 
-// askStorage returns what a storage's own list proves.
+// joinList calls askStorage, or waits for the running list of that storage.
+func (cl *Cluster) joinList(ctx context.Context, node string, s Storage, owner int) (storageState, error) {
+	return joinRead(ctx, &cl.stateReads, contentPath(node, s.Name), func(ctx context.Context) (storageState, error) {
+		return cl.askStorage(ctx, node, s, owner)
+	})
+}
+
+// askStorage returns what a storage's own list proves. It only returns stateUnproven without an error if the list has succeeded.
 func (cl *Cluster) askStorage(ctx context.Context, node string, s Storage, owner int) (storageState, error) {
 	path := contentPath(node, s.Name)
-	if slices.Contains(cl.hungLists.within(hungListPause), path) {
-		return stateUnproven, errors.New("its last list got no answer")
+	if again := cl.hungLists.lastOf(path).Add(hungListPause); time.Now().Before(again) {
+		return stateUnproven, fmt.Errorf("its last list got no answer, and writ asks again from %s", api.FormatTime(again))
 	}
 
 	began := time.Now()
 	rows, err := cl.listFew(ctx, node, s, owner)
 
 	switch e := api.AsStatus(err); {
-	case err == nil && s.DataPool != "": // the list only reads the first pool
-		return stateUnproven, nil
-	case err == nil && (len(rows) > 0 || s.listFailsIfOff()):
-		return stateActive, nil
+	case err == nil:
+		return s.provenBy(rows), nil
 	case e != nil && api.MatchAny(activationFailures, e.Text()):
 		return stateOff, nil
 	case bool(s.Shared) && mayStillRun(err, time.Since(began)):
@@ -134,6 +141,15 @@ func (cl *Cluster) listFew(ctx context.Context, node string, s Storage, owner in
 		return cl.VolumesOf(ctx, node, s.Name, owner)
 	}
 	return rows, err
+}
+
+// provenBy returns what a successful list proves about the storage.
+func (s Storage) provenBy(rows []Volume) storageState {
+	listsAllPools := s.DataPool == "" // the list only reads the first pool
+	if listsAllPools && (len(rows) > 0 || s.listFailsIfOff()) {
+		return stateActive
+	}
+	return stateUnproven
 }
 
 // listFailsIfOff reports whether even an empty list proves that the storage is active. Thick LVM reports no error without its volume
@@ -170,13 +186,8 @@ func (cl *Cluster) askNode(ctx context.Context, node string) (map[string]storage
 	})
 }
 
-// SharesForDisks names the network shares for which a node's list of storages waits; none if they can't be read.
-func (cl *Cluster) SharesForDisks(ctx context.Context, node string) (names []string) {
-	var all []Storage
-	if cl.ReadCluster(ctx, "/storage", &all) != nil {
-		return nil
-	}
-
+// sharesForDisks names the network shares for which a node's list of storages waits.
+func sharesForDisks(all []Storage, node string) (names []string) {
 	for _, s := range all {
 		hasDisks := strings.Contains(s.Content, "images") || strings.Contains(s.Content, "rootdir")
 		if hasDisks && (s.Type == "nfs" || s.Type == "cifs") && s.On(node) && !bool(s.Disabled) {
@@ -220,25 +231,6 @@ var activationFailures = api.WholeTexts(
 	`'[^'\n]+' is not a btrfs file system`,
 )
 
-// CheckStorages returns why a node can't use some of the storages, and the names of those that couldn't be checked.
-func (cl *Cluster) CheckStorages(ctx context.Context, node string, storages []string) (off, unchecked []string) {
-	all, err := ReadStorages(ctx, cl)
-	if err != nil {
-		return nil, storages
-	}
-
-	all.checkTogether(ctx, node, storages)
-	for _, storage := range storages {
-		why, err := all.unusable(ctx, node, storage)
-		if err != nil {
-			unchecked = append(unchecked, storage)
-		} else if why.Exists() {
-			off = append(off, why.String())
-		}
-	}
-	return off, unchecked
-}
-
 // A storageCheck says why a node can't use a storage, or why that is unknown.
 type storageCheck struct {
 	why op.Obstacle
@@ -268,16 +260,28 @@ func (st *Storages) checkTogether(ctx context.Context, node string, storages []s
 
 func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacle, error) {
 	s := st.byName(at.storage)
-	switch {
-	case s.Type == "":
-		return op.Becausef("storage %s is not defined any more", at.storage), nil
-	case bool(s.Disabled):
-		return op.Becausef("storage %s is disabled", at.storage), nil
-	case !s.On(at.node):
-		return op.Becausef("storage %s is not defined for node %s", at.storage, at.node), nil
+	if why := s.whyNotEnabled(at.node); why.Exists() {
+		return why, nil
 	}
 	if active, err := st.host.isActive(ctx, at.node, s.Storage, st.owner); active || err != nil {
 		return op.Obstacle{}, err
 	}
-	return op.Becausef("storage %s is not active on node %s", at.storage, at.node), nil
+	return notActive(at), nil
+}
+
+// whyNotEnabled returns why the storage's definition keeps a node from using it; empty if it doesn't.
+func (s Storage) whyNotEnabled(node string) op.Obstacle {
+	switch {
+	case s.Type == "":
+		return op.Becausef("storage %s is not defined any more", s.Name)
+	case bool(s.Disabled):
+		return op.Becausef("storage %s is disabled", s.Name)
+	case !s.On(node):
+		return op.Becausef("storage %s is not defined for node %s", s.Name, node)
+	}
+	return op.Obstacle{}
+}
+
+func notActive(at nodeStorage) op.Obstacle {
+	return op.Becausef("storage %s is not active on node %s", at.storage, at.node)
 }

@@ -37,6 +37,8 @@ type Storage struct {
 	Content   string   `json:"content"`
 	Disabled  api.Flag `json:"disable"`
 	Shared    api.Flag `json:"shared"` // also set for types that are always shared
+	// SafeRemove means that thick LVM overwrites a removed volume before it frees the room.
+	SafeRemove api.Flag `json:"saferemove"`
 	// Fingerprint is that of a backup server's certificate.
 	Fingerprint string `json:"fingerprint"`
 	// MaxProtected limits the protected backups of each VMID; -1 means no limit.

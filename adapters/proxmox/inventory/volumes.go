@@ -67,8 +67,10 @@ func (cl *Cluster) ListVolumes(ctx context.Context, node, storage string) ([]Vol
 
 // VolumesOf lists the volumes and backups of one guest. It is not for backup servers, whose reads must wait for their turn.
 func (cl *Cluster) VolumesOf(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
-	return cl.listVolumes(ctx, node, storage, "?vmid="+api.FormatVMID(vmid))
+	return cl.listVolumes(ctx, node, storage, ownerQuery(vmid))
 }
+
+func ownerQuery(vmid int) string { return "?vmid=" + api.FormatVMID(vmid) }
 
 // Unfinished reports whether a backup on a backup server is still being written, or was left incomplete. Only its size shows
 // that (pve-storage PBSPlugin.pm#list_volumes).

@@ -1,0 +1,94 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+const (
+	// archiveTimeout limits the retries for a backup's configuration. It must leave time for the rest of a survey (StaleSurvey).
+	archiveTimeout = 15 * time.Second
+	archivePause   = time.Second
+	// destinationsTimeout is like archiveTimeout, but applies to the destinations. It allows for a large pool that takes 20 seconds
+	// to list, or for a node's list that waits for two silent NFS shares.
+	destinationsTimeout = 24 * time.Second
+)
+
+// checkArchive adds to seen.Archive what would make its restore fail: its settings, and the storages that must take its disks.
+func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) error {
+	launches := a.Nonce != ""
+	archive, unread := archiveInTime(ctx, h, seen, launches)
+	if inventory.HadNoTurn(unread) {
+		return unread // the host wasn't even asked
+	}
+	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
+
+	// With a named storage, an unreadable configuration only warrants the plan's warning, because this may be the only backup.
+	if unread != nil && a.Intent.Params.Storage == "" {
+		seen.Archive.Unproven = "only the backup's configuration names the storage, and it can't be read: " + hostsReason(unread)
+	} else {
+		checkDestinations(ctx, h, seen, archive.Targets(a.Intent.Params))
+	}
+
+	// An attempt without proof gets an error, however the check has failed. The engine then looks again, and in the end records an
+	// interruption, so the order can still run later. A storage that is off ends the attempt anyway, as an obstacle.
+	outOfTime := ctx.Err() != nil // the next read's error wouldn't name the storage
+	if why := host.UnprovenDestination(seen); (launches || outOfTime) && why.Exists() && len(seen.Archive.StoragesOff) == 0 {
+		return errors.New(why.Text)
+	}
+	return nil
+}
+
+// checkDestinations adds the destinations to seen.Archive that are off or unproven.
+func checkDestinations(ctx context.Context, h *inventory.Cluster, seen op.Observed, storages []string) {
+	ctx, cancel := context.WithTimeout(ctx, destinationsTimeout)
+	defer cancel()
+
+	var causes []string
+	for _, d := range h.CheckDestinations(ctx, seen.Node, seen.VMID, storages) {
+		switch {
+		case d.Off.Exists():
+			seen.Archive.StoragesOff = append(seen.Archive.StoragesOff, d.Off.String())
+		case d.Unproven != nil:
+			seen.Archive.StoragesUnchecked = append(seen.Archive.StoragesUnchecked, d.Storage)
+			causes = append(causes, fmt.Sprintf("the check of storage %s has failed (%v)", d.Storage, d.Unproven))
+		}
+	}
+	seen.Archive.Unproven = strings.Join(causes, ", and ")
+}
+
+// archiveInTime reads a backup's configuration. A launch retries for a while, so that a brief outage doesn't hide an id map.
+func archiveInTime(ctx context.Context, h *inventory.Cluster, seen op.Observed, launches bool) (inventory.Archive, error) {
+	retrying, cancel := context.WithTimeout(ctx, archiveTimeout)
+	defer cancel()
+
+	archive, first := h.ReadArchiveBriefly(ctx, seen.Node, seen.Archive.ID)
+	if !launches || inventory.HadNoTurn(first) {
+		return archive, first
+	}
+
+	err := first
+	for api.Unavailable(err) && inventory.Wait(retrying, archivePause) == nil {
+		archive, err = h.ReadArchiveBriefly(retrying, seen.Node, seen.Archive.ID)
+	}
+	if api.Unavailable(err) {
+		return archive, first // the last try may only have run out of time, or have queued behind the first
+	}
+	return archive, err
+}
+
+// hostsReason returns the host's own words in an error, if it has any.
+func hostsReason(err error) string {
+	if e := api.AsStatus(err); e != nil {
+		return api.Clip(e.Text())
+	}
+	return api.Clip(err.Error())
+}
