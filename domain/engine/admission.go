@@ -125,14 +125,16 @@ func turnOf(in op.Intent) targetlock.Turn {
 	return targetlock.InTurn
 }
 
-// groupOf names the ops that read the same storage of a backup server before their launch; empty if the op reads none. Those reads
-// queue, so the ops must wait before their looks begin to age. Each class has its own group: a restore doesn't wait for a prune.
+// groupOf names the ops that queue for the same things before their launch; empty if the op is in no group. Reads of a backup
+// server queue, and so do the tokens for a batch of deletions. These ops must wait before their looks and leases begin to age.
+// Each class and storage has its own group: a restore doesn't wait for a prune, and a storage that hangs holds up no other.
 func groupOf(in op.Intent) string {
-	backup := op.Target{Volume: cmp.Or(in.Params.Archive, in.Target.Volume)}
-	if !op.OnBackupServer(backup.Volume) {
+	volume := op.Target{Volume: cmp.Or(in.Params.Archive, in.Target.Volume)}
+	isDeletion := in.Class == op.BackupDelete || in.Class == op.VolumeDelete
+	if !isDeletion && !op.OnBackupServer(volume.Volume) {
 		return ""
 	}
-	return string(in.Class) + " " + in.Target.Node + " " + backup.Storage()
+	return string(in.Class) + " " + in.Target.Node + " " + volume.Storage()
 }
 
 // termEnded returns why a job need not wait any more.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -32,6 +33,8 @@ type Attempt struct {
 	// destroy from the recycle bin reads after its token has got its privilege. Marking a guest continues the op's look. The
 	// field is nil for other launches.
 	recheck *host.Look
+	// waitedForToken is how long its token and rights took. It is only set for the Recheck that follows them.
+	waitedForToken time.Duration
 }
 
 // tokenComment describes the attempt in a token's comment.

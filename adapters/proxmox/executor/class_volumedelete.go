@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -158,9 +159,7 @@ func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 		}
 	}
 
-	if op.OnBackupServer(t.Target.Volume) && !inventory.Unfinished(t.Target.Volume, t.Seen.Volume.Size) {
-		// The server's queue would delay the call, and its list adds nothing to the survey's. The id includes the time, so it
-		// names no other backup. If the backup has been protected since, the server refuses to delete it.
+	if reliesOnSurvey(t) {
 		return nil
 	}
 
@@ -175,6 +174,18 @@ func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 			t.Target, now.Size, now.CTime, t.Seen.Volume.Size, t.Seen.Volume.CTime)
 	}
 	return nil
+}
+
+// longTokenWait is the wait for a token after which a task may count as late, unless its target is read again. The engine allows ten
+// seconds, by a clock without fractions.
+const longTokenWait = 7 * time.Second
+
+// reliesOnSurvey reports whether sameVolume doesn't read the target. A backup server's queue would delay the call, and its list adds
+// nothing to the survey's. The id includes the time, so it names no other backup. If the backup has been protected since, the server
+// refuses to delete it.
+func reliesOnSurvey(t Attempt) bool {
+	isFinishedOnServer := op.OnBackupServer(t.Target.Volume) && !inventory.Unfinished(t.Target.Volume, t.Seen.Volume.Size)
+	return isFinishedOnServer && t.waitedForToken < longTokenWait
 }
 
 // sameAs compares a volume with an earlier look at it. Where the size varies, only the time is compared: the host activates a

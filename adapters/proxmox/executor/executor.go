@@ -123,7 +123,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	d := x.driver.On(a.Target)
 	p := Probe{
 		Host: x.host.Connection, Guest: a.Guest, Before: announced.Observed, ExitStatus: exitStatus, Log: log,
-		Attempt: a, NoEffect: d.NoEffect, Decide: d.Probe,
+		Attempt: a, NoEffect: d.NoEffect, Decide: d.Probe, rereadAt: x.host.rereadAt(announced.OpID),
 	}
 
 	decide := p.run

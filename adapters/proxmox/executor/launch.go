@@ -26,13 +26,14 @@ type Launcher struct {
 	// Digest returns the digest of what an op would remove from an observed target.
 	Digest func(ctx context.Context, a host.Attempt, seen op.Observed) (string, error)
 
-	mu       sync.Mutex
-	launched map[string]bool // guarded by mu: op ids whose request was sent
+	mu sync.Mutex // guards launched
+	// launched has the op ids whose request was sent, each with its tokenIssuer.rereadAt.
+	launched map[string]time.Time
 }
 
 // NewLauncher makes a launcher. Without the password of root@pam it can't wipe disks.
 func NewLauncher(f *Connection, timeout time.Duration, wipePassword api.Secret, log *slog.Logger) *Launcher {
-	l := &Launcher{Connection: f, Timeout: timeout, log: log, launched: make(map[string]bool)}
+	l := &Launcher{Connection: f, Timeout: timeout, log: log, launched: make(map[string]time.Time)}
 	if wipePassword != "" {
 		l.root = &rootLogin{password: wipePassword}
 	}
@@ -86,6 +87,7 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 	case h.Service != nil:
 		p = h.tokenIssuer(d, t, a)
 		as, err = p.issue(ctx)
+		h.noteReread(announced.OpID, p.rereadAt)
 	}
 	if err != nil {
 		log.Warn("launch was not prepared, the request was not sent", "definite", host.IsDefinite(err), "err", err)
@@ -276,12 +278,26 @@ func (h *Launcher) claimLaunch(opID string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if h.launched[opID] {
+	if _, claimed := h.launched[opID]; claimed {
 		return false
 	}
 
-	h.launched[opID] = true
+	h.launched[opID] = time.Time{}
 	return true
+}
+
+func (h *Launcher) noteReread(opID string, at time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.launched[opID] = at
+}
+
+// rereadAt returns when this process began to read an attempt's target after the wait for its token, by the node's clock. It is zero
+// if there was no such read, and after a restart.
+func (h *Launcher) rereadAt(opID string) time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.launched[opID]
 }
 
 // errNothingStarted means that the host has answered a launch and started nothing.

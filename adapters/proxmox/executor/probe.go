@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -26,8 +27,9 @@ type Probe struct {
 	NoEffect []api.Pattern
 	Decide   func(ctx context.Context, p *Probe) (host.Finding, error)
 
-	neverStarted string // why the task is known not to have started; see run
-	replaced     bool   // the target is gone or replaced although the op should keep it
+	rereadAt     time.Time // see Launcher.rereadAt
+	neverStarted string    // why the task is known not to have started; see run
+	replaced     bool      // the target is gone or replaced although the op should keep it
 }
 
 // taskSucceeded reports whether the attempt's own task was successful.

@@ -65,6 +65,11 @@ func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 		return nil
 	}
 
+	if p.Attempt.Target.Guest == nil && !p.rereadAt.IsZero() {
+		f.Looked = p.rereadAt
+		return nil
+	}
+
 	// The attempt's token was made after the announcement, and then the target was read again.
 	if then, known, err := p.Host.clockBefore(ctx, p.Attempt); err == nil && known {
 		f.Looked = then

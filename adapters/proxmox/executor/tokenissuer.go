@@ -40,6 +40,10 @@ type tokenIssuer struct {
 	what    string // describes the attempt in comments
 	comment string // of the token; set by makeToken
 	log     *slog.Logger
+
+	nodeTime   time.Time // before the token's turn; set by makeToken
+	nodeTimeAt time.Time // when that answer arrived
+	rereadAt   time.Time // by the node's clock; zero unless recheck has read the target
 }
 
 func (h *Launcher) tokenIssuer(d *Driver, t Attempt, a host.Attempt) *tokenIssuer {
@@ -160,6 +164,9 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	if err != nil {
 		return "", host.Definite(err)
 	}
+	p.nodeTime = now
+	p.nodeTimeAt = time.Now()
+
 	// This machine may have slept since the launch began, and its clock may be wrong. Meanwhile the host may have
 	// forgotten the attempt's tombstone, so that its name is free.
 	if late := now.Sub(p.expires); late > maxLaunchDelay {
@@ -280,7 +287,23 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 			return err
 		}
 	}
-	return recheck(ctx, p.host.Cluster, p.driver, p.attempt, p.expires)
+	return p.recheck(ctx)
+}
+
+// recheck compares the target once more after the wait for the token, and notes when that read began. That time is never ahead of
+// the node's clock: the node's answer was already old when it arrived, and a sleep of this machine doesn't count. So a call that
+// really is late is still caught.
+func (p *tokenIssuer) recheck(ctx context.Context) error {
+	t := p.attempt
+	t.waitedForToken = time.Since(p.nodeTimeAt)
+	if err := recheck(ctx, p.host.Cluster, p.driver, t, p.expires); err != nil {
+		return err
+	}
+
+	if !reliesOnSurvey(t) {
+		p.rereadAt = p.nodeTime.Add(t.waitedForToken)
+	}
+	return nil
 }
 
 // permissions maps objects to their privileges, and those to whether they propagate.

@@ -2,7 +2,7 @@ package targetlock
 
 import "context"
 
-// placesPerGroup is how many ops of a group are admitted at a time. Their server answers one read at a time, so two keep it busy.
+// placesPerGroup is how many ops of a group are admitted at a time. Their queue serves one at a time, so two keep it busy.
 const placesPerGroup = 2
 
 // joinGroup waits for a place in a group, or until ctx ends.
