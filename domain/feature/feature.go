@@ -43,6 +43,9 @@ const AfterEleventhRelease = "0.1.0, after commit 0ec96deb"
 // AfterTwelfthRelease is the Since of the features that commit 8d068119 lacks, although it calls itself 0.1.0.
 const AfterTwelfthRelease = "0.1.0, after commit 8d068119"
 
+// AfterThirteenthRelease is the Since of the features that commit eefb2885 lacks, although it calls itself 0.1.0.
+const AfterThirteenthRelease = "0.1.0, after commit eefb2885"
+
 // Commit 4a22cd2 lacks every feature. Of those since "0.1.0", b937523 lacks recycle-bin, waiting-request, guest-reset, backup-offline,
 // agent-request, batch, after-shutdown, one-run, restore-in-place and missing-disks.
 var features = append([]Feature{
