@@ -39,7 +39,7 @@ func TestUncheckedStorageWarnsSignersAndStopsAttempts(t *testing.T) {
 	in := proxmoxtest.RestoreOf(pvesim.QEMU, r.Backup(107))
 	in.Params.Storage = "nas"
 	for _, path := range []string{"/nodes/*/storage", "/nodes/*/storage/nas/**"} {
-		r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 596, Times: -1})
+		r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 596, Reason: "Broken pipe", Times: -1})
 	}
 
 	p := r.Plan(in)
@@ -57,7 +57,7 @@ func TestContainersOldVolumeMayHoldDataAfterFailedRestore(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	o := r.Restore(pvesim.LXC)
 
-	r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageAllocate + "0", Text: "no space"})
+	r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageFree + "0", Text: "mkfs failed"})
 	o.Play().Want(t, "none", op.EffectPartial, "configuration is lost", "may still hold the container's data", "vm-107-disk-0")
 }
 
