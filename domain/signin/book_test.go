@@ -50,8 +50,11 @@ func TestInstancesShareSessions(t *testing.T) {
 		if _, err := there.Find(ctx, link, cookie); !errors.Is(err, signin.ErrNotSignedIn) {
 			t.Errorf("before: %v", err)
 		}
+
+		before := clocktest.Clock{}.Now()
 		until, err := here.SignIn(ctx, "alice", link, cookie)
-		if err != nil || !until.Equal(time.Now().Add(signin.Lifetime)) {
+		after := clocktest.Clock{}.Now()
+		if began := until.Add(-signin.Lifetime); err != nil || began.Before(before) || began.After(after) {
 			t.Fatalf("until %s, %v", until, err)
 		}
 		if in, err := there.Find(ctx, link, cookie); err != nil || in.Caller != "alice" || !in.ExpiresAt.Equal(until) {
