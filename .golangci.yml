@@ -1,5 +1,5 @@
-# golangci-lint v2.15.0. Only linters that find mistakes, and import rules (depguard). Linters for
-# length, complexity or white space would cause splits in the wrong places.
+# golangci-lint v2.15.0. Only linters that find mistakes, import rules (depguard), and a generous limit on
+# complexity. Linters for length or white space would cause splits in the wrong places.
 version: "2"
 
 run:
@@ -33,6 +33,7 @@ linters:
     - exhaustive
     - forbidigo
     - gochecknoinits
+    - gocognit
     - gosec
     - govet
     - ineffassign
@@ -62,6 +63,8 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+    gocognit:
+      min-complexity: 30
     errorlint:
       # Only wrap errors with %w if callers may inspect them.
       errorf: false
@@ -287,6 +290,9 @@ linters:
       - path: ^cmd/writ/internal/(apiclient/requests|cli/approvals/(approve|together|keep))\.go$
         linters: [forbidigo]
         text: OrderStatus
+      # A test may check many things in a row.
+      - path: _test\.go$
+        linters: [gocognit]
       # Deprecated names must keep working, so tests call them.
       - path: _test\.go$
         linters: [staticcheck]
