@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -127,5 +128,30 @@ func TestRunOneStep(t *testing.T) {
 	out, code = ciRun(t, nil, "kill")
 	if code != 2 || !strings.Contains(out, `There is no step "kill"`) {
 		t.Errorf("exit code %d, want a refusal that names the step:\n%s", code, out)
+	}
+}
+
+func TestEveryStepPrintsItsProcessorTime(t *testing.T) {
+	out, _ := ciRun(t, []string{"e2e/kills"}, "models", "kills")
+
+	results := regexp.MustCompile(`(?m)^--- (models: ok|kills: FAILED), \d+ s; processor time: \d+ s user, \d+ s system$`)
+	if got := len(results.FindAllString(out, -1)); got != 2 {
+		t.Errorf("got %d results with times, want 2:\n%s", got, out)
+	}
+}
+
+func TestFuzzRunsEveryTargetDespiteAFailure(t *testing.T) {
+	out, code := ciRun(t, []string{"FuzzEvent"}, "fuzz")
+	if code != 1 {
+		t.Errorf("exit code %d, want 1", code)
+	}
+
+	declared := regexp.MustCompile(`\nfunc (Fuzz\w+)\(`)
+	for dir, sources := range testSources(t) {
+		for _, m := range declared.FindAllStringSubmatch(strings.Join(sources, ""), -1) {
+			if want := "./" + dir + " -run ^$ -fuzz ^" + m[1] + "$ -fuzztime 20s"; !strings.Contains(out, want) {
+				t.Errorf("the step doesn't run %s of %s", m[1], dir)
+			}
+		}
 	}
 }

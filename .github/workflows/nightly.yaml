@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         steps: [outage idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
-          vulnerabilities, systems, package, upgrade]
+          fuzz, vulnerabilities, systems, package, upgrade]
     runs-on: ubuntu-24.04
     needs: go
     container:
