@@ -162,8 +162,8 @@ func (c destinationCell) proves(kind destinationKind) bool {
 	return c.own.status == 0 && (!needsNode || c.node.status == 0)
 }
 
-// play restores a machine onto each kind of storage. The lists change between the requests and their approvals.
-func (c destinationCell) play(t *testing.T) {
+// restoreOntoEachKind restores a machine onto each kind of storage. The lists change between the requests and their approvals.
+func (c destinationCell) restoreOntoEachKind(t *testing.T) {
 	t.Helper()
 	w := newDestinationWorld(t)
 	var requests []request.Request
@@ -215,7 +215,7 @@ func TestRestoreIsOnlySentToProvenDestination(t *testing.T) {
 	}
 
 	for name, cell := range cells {
-		t.Run(name, func(t *testing.T) { bubbletest.Run(t, cell.play) })
+		t.Run(name, func(t *testing.T) { bubbletest.Run(t, cell.restoreOntoEachKind) })
 	}
 }
 
