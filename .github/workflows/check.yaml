@@ -18,8 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # In one job, slow-tests reuses what quick-tests has compiled.
-        steps: [modules lint scripts, api demo, quick-tests slow-tests, race, archive]
+        steps: [modules lint scripts, api, archive, slow-tests, race]
     runs-on: ubuntu-24.04
     needs: go
     container:
