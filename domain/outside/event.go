@@ -47,12 +47,19 @@ type Destroyed struct {
 	Replaced bool `json:"replaced,omitzero"`
 	// Failed is how the task ended unless it succeeded. Then only a part may be gone.
 	Failed string `json:"failed,omitempty"`
-	// Expected means that the configuration names the user, or setup has removed its own guest. So there is no alarm.
+	// Expected means that the configuration names the user, that setup has removed its own guest, or
+	// [Destroyed.IsLostAttempt]. So there is no alarm.
 	Expected bool `json:"expected,omitzero"`
 }
 
 // Type implements journal.Event.
 func (*Destroyed) Type() string { return TypeDestroyed }
+
+// ByLostAttempt names the actor of an event for which [Destroyed.IsLostAttempt] holds.
+const ByLostAttempt = "by an attempt that this ledger has lost"
+
+// IsLostAttempt reports whether writ itself started the task, after the backup from which its ledger was restored. That is no bypass.
+func (e *Destroyed) IsLostAttempt() bool { return e.Expected && op.TokenPrefixIn(e.User) != "" }
 
 // String describes the event for people.
 func (e *Destroyed) String() string {
@@ -64,6 +71,12 @@ func (e *Destroyed) String() string {
 	switch {
 	case e.UPID == "":
 		return fmt.Sprintf("%s is missing, and no task shows who destroyed or moved it. It was last there at %s", what, at)
+	case e.IsLostAttempt() && e.Failed != "":
+		return fmt.Sprintf("%s may be partly destroyed %s, which failed at %s: %s", what, ByLostAttempt, at, e.Failed)
+	case e.IsLostAttempt() && e.Replaced:
+		return fmt.Sprintf("%s was overwritten with a backup %s, at %s", what, ByLostAttempt, at)
+	case e.IsLostAttempt():
+		return fmt.Sprintf("%s was destroyed %s, at %s", what, ByLostAttempt, at)
 	case e.Failed != "":
 		return fmt.Sprintf("%s tried to destroy %s outside writ, until %s. A part may be gone: %s", e.User, what, at, e.Failed)
 	case e.Replaced:

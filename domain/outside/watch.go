@@ -86,6 +86,9 @@ type Config struct {
 	// Ordered reports whether an op on record has started a task, or may have. Without a UPID, it reports whether an op
 	// may have destroyed the guest since Began.
 	Ordered func(ctx context.Context, t Task) (bool, error)
+	// Lost reports whether a task that Ordered has accepted belongs to an attempt that the ledger has lost in a restore. Such a task is
+	// recorded without an alarm. Optional.
+	Lost func(ctx context.Context, t Task) (bool, error)
 	// Expected are users and API tokens whose destroys raise no alarm.
 	Expected []string
 	Log      *slog.Logger
@@ -354,20 +357,25 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 	return nil
 }
 
-// report records what a task destroyed, unless writ has ordered it or it is on record. It raises an alarm unless people
+// report records what a task destroyed, unless the ledger has its op or its report. It raises an alarm unless people
 // expect it. Without a UPID, the guest is missing.
 func (w *Watcher) report(ctx context.Context, t Task, name string) error {
-	if ordered, err := w.cfg.Ordered(ctx, t); err != nil || ordered {
+	ordered, err := w.cfg.Ordered(ctx, t)
+	lost := false
+	if err == nil && ordered && w.cfg.Lost != nil {
+		lost, err = w.cfg.Lost(ctx, t)
+	}
+	if err != nil || (ordered && !lost) {
 		return err
 	}
 
 	e := &Destroyed{
 		Header: w.header(), Target: t.Target, Name: name, User: t.User, UPID: t.UPID, Time: t.Ended, Replaced: t.Restores, Failed: t.Failed,
-		Expected: slices.Contains(w.cfg.Expected, t.User),
+		Expected: lost || slices.Contains(w.cfg.Expected, t.User),
 	}
 
 	fresh := false
-	_, err := w.journal.Update(ctx, func(s state) (journal.Event, error) {
+	_, err = w.journal.Update(ctx, func(s state) (journal.Event, error) {
 		fresh = e.UPID == "" || !slices.Contains(s.reported, e.UPID)
 		if !fresh {
 			return nil, nil

@@ -84,6 +84,8 @@ type Config struct {
 	SaveAliveAt func(now time.Time)
 	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
 	MaxPause time.Duration
+	// Rollbacks correct the answers about orders that may have run after a backup. Optional.
+	Rollbacks Rollbacks
 	// Bin means that this service has a recycle bin, which needs a service user.
 	Bin bool
 	// StandingOrders is only needed for removals under standing orders.

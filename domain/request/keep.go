@@ -109,7 +109,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 	}
 	g, err := d.keeper.Keep(ctx, epoch, g, by.Name, reason)
 	if err != nil {
-		return err
+		return d.correctRefusal(ctx, g.Request, err)
 	}
 
 	// This only tidies up. The bar holds without it.

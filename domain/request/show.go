@@ -214,6 +214,7 @@ func (d *Desk) describe(ctx context.Context, in Streams, unread error, statusOf 
 	}
 
 	r.addDayAndReason(&in, status, h.End, count.Enough, now)
+	r.addRollbacks(status)
 	if p == nil && status.Phase == PhaseWaiting { // StatusOf has predicted nothing, and the order must not seem approved
 		status.MissingApprovals, status.RunsAt = r.Missing, r.RunsAt
 	}

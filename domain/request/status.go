@@ -81,7 +81,7 @@ type Status struct {
 	WaitingSince time.Time `json:"waiting_since,omitzero" doc:"Since when the order has needed what waits_for names."`
 	OverdueAt    time.Time `json:"overdue_at,omitzero" doc:"When this wait needs attention. Omitted if it may last, like the wait for the day, an approval or an unfreeze."`
 	RetryAt      time.Time `json:"retry_at,omitzero" doc:"When the leader checks again at the latest whether an obstacle is gone."`
-	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that. If its void has left the guest protected, it says so."`
+	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that. If its void has left the guest protected, it says so. With may_have_run, it says how to check."`
 
 	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
 	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`
@@ -100,6 +100,8 @@ type Status struct {
 	Effect     op.Effect `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What a failed order did to the host."`
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
 	Why        string    `json:"why,omitempty" doc:"Why the order has ended or hasn't run, for people."`
+
+	MayHaveRun bool `json:"may_have_run,omitzero" doc:"The order may have run after the backup from which the ledger was restored, whatever its outcome and effect say. Check its target on the host."`
 
 	LateNo *LateNo `json:"late_no,omitempty" doc:"The first no that came too late to stop an attempt. No other attempt follows."`
 

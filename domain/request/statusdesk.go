@@ -25,7 +25,7 @@ type Index interface {
 }
 
 func (d *Desk) loader() Loader {
-	return Loader{Store: d.cfg.Store, StandingOrders: d.cfg.StandingOrders, Frozen: d.cfg.Frozen}
+	return Loader{Store: d.cfg.Store, StandingOrders: d.cfg.StandingOrders, Frozen: d.cfg.Frozen, Rollbacks: d.cfg.Rollbacks}
 }
 
 // Status returns the status of an order that the caller may see, with or without a request.

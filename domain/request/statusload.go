@@ -37,6 +37,8 @@ type Streams struct {
 	AwaitsShutdown bool
 	Clone          Hold // a linked clone that won't be gone by its template's day
 
+	Rollbacks Rollbacks // of the whole ledger
+
 	// The leader finds out the rest. A standby only knows the obstacles that the leader has recorded.
 	Undecided bool        // recovery can't prove what became of the op
 	Obstacle  op.Obstacle // that has held the order back at the last try
@@ -66,6 +68,7 @@ type Loader struct {
 	Store          journal.Ledger
 	StandingOrders engine.StandingOrders
 	Frozen         func(ctx context.Context) error // see Config
+	Rollbacks      Rollbacks
 }
 
 // Load reads the streams of an order, which need not exist. It leaves Call to callers that know the order's client.
@@ -80,7 +83,7 @@ func (l Loader) Load(ctx context.Context, n op.Nonce) (Streams, error) {
 // loadFor is Load for a caller that has read the request, and perhaps its guest. With an error, it returns the streams that it could
 // read.
 func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.Guest) (Streams, error) {
-	in := Streams{Request: h}
+	in := Streams{Request: h, Rollbacks: l.Rollbacks}
 	var errs []error
 	loadOp := func(n op.Nonce) op.Op {
 		o, err := journal.LoadOp(ctx, l.Store, l.Store.LedgerID(), n)

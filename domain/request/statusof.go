@@ -50,6 +50,8 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 		s.WillRun, s.Why = false, in.Halt.Why
 		s.waitFor(NeedResume, latest(in.Halt.Since, s.OrderedAt), time.Time{})
 	}
+
+	in.addRollbacks(&s)
 	return s
 }
 

@@ -41,6 +41,11 @@ func (d *Desk) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
 	all := d.cfg.Ended(ctx, orders)
 	now := d.cfg.Clock.Now()
 	for n, ended := range all {
+		if d.cfg.Rollbacks.mayChange(ended) {
+			delete(all, n) // its readers fold the streams instead
+			continue
+		}
+
 		ended.Status.dropRepeatWarning(ended.RepeatableUntil, now)
 		all[n] = ended
 	}

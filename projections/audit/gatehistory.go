@@ -26,6 +26,8 @@ type Refusal struct {
 
 // A gateHistory is what the gate recorded about the op with the given nonce prefix.
 type gateHistory struct {
+	rollbacks RollbackLog // each has ended an audience
+
 	given     string
 	refusals  map[string]*Refusal // by what was refused, and why
 	unnamed   int                 // refusals that were only counted, without a nonce

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -39,6 +40,13 @@ type GuestFact struct {
 	Effect   op.Effect    `json:"effect,omitzero"`
 	Differs  []string     `json:"differs,omitzero"` // the identifying values that weren't as people had signed them
 
+	NotBefore time.Time `json:"not_before,omitzero"` // of a document
+	ExpiresAt time.Time `json:"expires_at,omitzero"`
+
+	// A rollback has these. Its reader must set SealedAt to the time of the preceding seal.
+	Attempts []string  `json:"attempts,omitzero"`
+	SealedAt time.Time `json:"sealed_at,omitzero"`
+
 	Outside *outside.Destroyed `json:"outside,omitzero"`
 }
 
@@ -46,6 +54,7 @@ type GuestFact struct {
 func GuestStreams() eventstore.Filter {
 	return eventstore.Filter{StreamPrefixes: []string{
 		op.StreamPrefix, op.LateNoPrefix, request.StreamPrefix, bin.StreamPrefix, client.StreamPrefix, outside.Stream, op.LedgerStream,
+		seal.Stream,
 	}}
 }
 
@@ -80,7 +89,9 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 		found = op.Unmarshal(e.Data, d) == nil
 		f = GuestFact{At: d.At, VMID: d.Target.Owner(), Name: d.Name, By: d.User, Outside: d}
 	case e.Type == op.TypeRollbackAccepted:
-		f.At, found = TimeOf(e), true
+		var accepted op.RollbackAccepted
+		_ = op.Unmarshal(e.Data, &accepted) // even a malformed one casts doubt on the stories
+		f.At, f.Attempts, found = TimeOf(e), accepted.Attempts, true
 	}
 
 	f.Type, f.Position = e.Type, uint64(e.Position)
@@ -141,6 +152,7 @@ func settlers(r *op.Resolved) []string {
 
 func (f *GuestFact) readDocument(doc signedop.Document) {
 	f.Intent, f.For, f.Text = new(doc.Intent()), doc.RequestedBy, doc.Reason
+	f.NotBefore, f.ExpiresAt = doc.NotBefore, doc.ExpiresAt
 	f.AtOnce, f.Standing = doc.AtOnce, doc.StandingOrder != ""
 	if g := doc.Target.Guest; g != nil {
 		f.Identity = new(doc.Expect.Identity(*g))

@@ -46,6 +46,7 @@ type guestOrder struct {
 	claim    *GuestFact // the newest
 	inFlight *GuestFact // a launch without an outcome
 	approved []string
+	timeline request.Timeline
 }
 
 // followOrder adds a fact of an order or a wait to its guest's story.
@@ -57,6 +58,7 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 		return
 	}
 
+	o.followTimeline(f)
 	switch s := o.guest; f.Type {
 	case request.TypeApproved:
 		o.approve(f, f.By)

@@ -16,6 +16,8 @@ import (
 
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 )
 
 // A GuestRecord collects what the ledger and the gateway have recorded about guests.
@@ -31,7 +33,8 @@ type GuestRecord struct {
 	changes  map[int][]change.Change
 	vmids    map[op.Nonce]int
 	calls    map[op.Nonce]GuestFact // see CallOf
-	restores []time.Time
+	restores request.Rollbacks
+	sealedAt time.Time
 }
 
 // A GuestQuery asks an index for a part of a [GuestRecord].
@@ -73,6 +76,10 @@ func (r *GuestRecord) observe(e Observed) (f GuestFact, found bool) {
 	if e.Op != nil && e.Op.Started != nil && !r.wants(e.Op.Started.Target.Owner()) {
 		return f, false
 	}
+	if e.Event.Stream == seal.Stream {
+		r.sealedAt = TimeOf(e.Event)
+	}
+
 	if call, isCall := CallOf(e.Event); isCall && r.wants(call.VMID) {
 		r.calls[call.Order] = call
 	}
@@ -80,6 +87,9 @@ func (r *GuestRecord) observe(e Observed) (f GuestFact, found bool) {
 		if call, isFirst := r.calls[f.Order]; isFirst {
 			f.JoinCall(call)
 			delete(r.calls, f.Order)
+		}
+		if f.IsAboutAll() {
+			f.SealedAt = r.sealedAt
 		}
 		r.Add(f)
 	}
@@ -93,7 +103,8 @@ func (r *GuestRecord) wants(vmid int) bool { return vmid != 0 && (r.only == 0 ||
 func (r *GuestRecord) Add(f GuestFact) {
 	f.VMID = cmp.Or(f.VMID, r.vmids[f.Order])
 	if f.IsAboutAll() {
-		r.restores = append(r.restores, f.At)
+		accepted := op.RollbackAccepted{At: f.At, Attempts: f.Attempts}
+		r.restores = append(r.restores, request.NewRollback(accepted, f.SealedAt, ""))
 	} else if r.wants(f.VMID) {
 		r.facts[f.VMID] = append(r.facts[f.VMID], &f)
 		if f.Intent != nil {

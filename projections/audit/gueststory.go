@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // A Fate is what became of a guest.
@@ -75,7 +76,7 @@ type storyBuilder struct {
 }
 
 // tellStories tells the story of each guest that has had a VMID. Every reader's history of a guest comes from here.
-func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores []time.Time) []*GuestStory {
+func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores request.Rollbacks) []*GuestStory {
 	slices.SortStableFunc(changes, func(a, b change.Change) int { return a.At.Compare(b.At) })
 	t := &storyBuilder{vmid: vmid, orders: map[op.Nonce]*guestOrder{}, launched: map[op.Nonce]*op.Identity{}, changes: changes}
 	for _, f := range slices.Backward(facts) {
@@ -106,6 +107,8 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 	for _, f := range facts {
 		if o := t.orders[f.Order]; o != nil && o.inFlight == f {
 			o.unclear(f, "was sent to the host, and its outcome isn't on record")
+		} else if o != nil && o.first == f {
+			o.addRollbacks(restores)
 		}
 	}
 	t.addChanges()
@@ -140,13 +143,21 @@ func (t *storyBuilder) created(f *GuestFact) {
 func (t *storyBuilder) destroyedOutside(f *GuestFact) {
 	d := f.Outside
 	if d.Target.Guest == nil {
-		t.storyOfVolume(f).add(f, "outside", f.By, d.String())
+		kind := "outside"
+		if d.IsLostAttempt() {
+			kind = "done"
+		}
+		t.storyOfVolume(f).add(f, kind, f.By, d.String())
 		return
 	}
 
 	s, by := t.storyOfOutsideDestroy(f), cmp.Or(f.By, "an unknown user")
 	if d.UPID == "" {
 		s.markMissing(f, "it was last listed at "+toSecond(d.Time))
+		return
+	}
+	if d.IsLostAttempt() {
+		s.destroyedByLostAttempt(f)
 		return
 	}
 
@@ -158,12 +169,18 @@ func (t *storyBuilder) destroyedOutside(f *GuestFact) {
 		s.forgetRestoredValues()
 		s.become(FateExists, fmt.Sprintf("was replaced by a backup outside writ, by %s at %s", by, toSecond(d.Time)))
 	default:
-		s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "missing" })
-		s.end(f, FateDestroyedOutside, fmt.Sprintf("was destroyed outside writ, without approval, by %s at %s", by, toSecond(d.Time)))
-		// The host's times are whole seconds, and a node's clock may be behind.
-		if ended := d.Time.Add(time.Second); ended.After(s.lastSeen) && ended.Before(s.GoneAt) {
-			s.GoneAt = ended
-		}
+		s.endByTask(f, FateDestroyedOutside, fmt.Sprintf("was destroyed outside writ, without approval, by %s at %s", by, toSecond(d.Time)))
+	}
+}
+
+// endByTask ends the story of a guest that a task without an op has destroyed.
+func (s *GuestStory) endByTask(f *GuestFact, fate Fate, words string) {
+	s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "missing" })
+	s.end(f, fate, words)
+
+	// The host's times are whole seconds, and a node's clock may be behind.
+	if ended := f.Outside.Time.Add(time.Second); ended.After(s.lastSeen) && ended.Before(s.GoneAt) {
+		s.GoneAt = ended
 	}
 }
 
@@ -239,7 +256,7 @@ func (s *GuestStory) markMissing(f *GuestFact, sign string) {
 // name also works for a story that was decoded from JSON, and so has no id.
 func (s *GuestStory) name() string { return cmp.Or(s.id.Name, s.Name, fmt.Sprint("Guest ", s.VMID)) }
 
-func (s *GuestStory) finish(restores []time.Time) {
+func (s *GuestStory) finish(restores request.Rollbacks) {
 	slices.SortStableFunc(s.Entries, func(a, b StoryEntry) int { return a.At.Compare(b.At) })
 	s.Type, s.Name, s.Identity = SafeLine(string(s.id.Type)), SafeLine(s.id.Name), SafeLine(cmp.Or(s.id.SMBIOSUUID, s.id.WritID))
 	title := s.name()
@@ -247,8 +264,8 @@ func (s *GuestStory) finish(restores []time.Time) {
 		title += fmt.Sprintf(" (%s %d)", cmp.Or(s.Type, "guest"), s.VMID)
 	}
 	s.Headline = sentence(title + " " + cmp.Or(s.fateText, "has no destroy on record"))
-	for _, at := range restores {
-		if at.After(s.After) && (!s.IsGone() || at.Before(s.GoneAt)) {
+	for _, r := range restores {
+		if at := r.At; at.After(s.After) && (!s.IsGone() || at.Before(s.GoneAt)) {
 			s.doubt("An older copy of the ledger was accepted at %s, so earlier events may be missing", toSecond(at))
 		}
 	}

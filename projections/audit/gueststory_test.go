@@ -56,7 +56,7 @@ func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
 		"unknown before the next":    {facts{asked("pay", "2"), lost("task", -1)}, "[db] destroyed-outside [pay] exists"},
 		"missing, and back":          {facts{db, lost("", 0), asked("pay", "1")}, "[db pay] exists?"},
 		"a file for an earlier one":  {facts{asked("pay", "2"), staleFile}, "[db] missing [pay] exists"},
-		"an older ledger":            {facts{db, {Type: op.TypeRollbackAccepted}}, "[db] exists?"},
+		"an older ledger":            {facts{db, {Type: op.TypeRollbackAccepted}}, "[db] unknown?"},
 	} {
 		record := audit.NewGuestRecord("105")
 		for i, f := range c.facts {

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,8 +30,12 @@ type Story struct {
 	// parts of the ledger, which may contain more of its events.
 	Findings []Finding      `json:"findings"`
 	NotRerun map[string]int `json:"not_rerun"`
+	// MayHaveRun means that the order may have run after the backup from which the ledger was restored. An excerpt has no seals, so its
+	// story also says that of an order that had expired by then.
+	MayHaveRun bool `json:"may_have_run,omitzero"`
 
 	waitingGuest string
+	unreadable   bool // the headline says so
 }
 
 // WaitingGuest returns the VMID of the guest whose wait the headline describes, if any.
@@ -83,15 +88,10 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	writer := newStoryWriter(string(src.LedgerID()), events)
 	requested, requestHeadline := writer.requestSteps(events)
 	gateSawIt := len(history.refusals) > 0 || len(history.contested) > 0
-	if len(own) == 0 && len(requested) == 0 && !gateSawIt {
-		switch {
-		case len(gaps) > 0:
-			return nil, fmt.Errorf("nothing was found under this nonce, but part of the record can't be read: %s", gaps[0].Found)
-		case history.unnamed > 0:
-			return nil, fmt.Errorf("%w; or its writ is one of %s that were only counted, without their nonces", ErrNotOnRecord,
-				plural(uint64(history.unnamed), "refusal", "refusals"))
-		}
-		return nil, ErrNotOnRecord
+	order := writer.foldOrder(events)
+	order.Op.Nonce = cmp.Or(order.Op.Nonce, op.Nonce(given))
+	if len(own) == 0 && len(requested) == 0 && !gateSawIt && !history.rollbacks.MayHaveRun(order.Timeline()) {
+		return nil, notOnRecord(gaps, history)
 	}
 
 	subset, _ := src.(*ledgerSubset)
@@ -107,6 +107,8 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	} else if requestHeadline != "" {
 		s.Headline = requestHeadline + lapsedApprovals(events) + "; " + s.Headline
 	}
+
+	s.addRollbacks(&order, history.rollbacks.Rollbacks)
 
 	waited, guestHeadline := guestSteps(events, given)
 	if guestHeadline != "" {

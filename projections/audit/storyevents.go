@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -78,7 +79,7 @@ func collect(
 
 	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, op.LateNoPrefix+given, request.StreamPrefix+given)
 	prefixes = append(prefixes, agentPrefix, upidPrefix, gatePrefix, standing.Register)
-	prefixes = append(prefixes, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)
+	prefixes = append(prefixes, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix, seal.Stream)
 	filter := eventstore.Filter{StreamPrefixes: prefixes}
 
 	var found []string
@@ -90,9 +91,13 @@ func collect(
 			}
 			continue
 		}
+
+		history.rollbacks.Observe(&e)
 		switch {
 		case err != nil:
 			return nil, nil, nil, fmt.Errorf("read the ledger: %w", err)
+		case e.Stream == seal.Stream: // a story has too few events to check it
+			continue
 		case strings.HasPrefix(string(e.Stream), gatePrefix):
 			history.gateEvent(e)
 			continue
@@ -134,6 +139,9 @@ func collectStreams(
 		return nil, nil, err
 	}
 	if err := c.readReferencedStreams(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := c.readRollbacks(ctx); err != nil {
 		return nil, nil, err
 	}
 
@@ -178,6 +186,21 @@ func (c *storyCollector) readReferencedStreams(ctx context.Context) error {
 
 	if order := standingOrderOf(c.events); order != "" {
 		return c.readStreams(ctx, standing.Register, standing.Stream(order))
+	}
+	return nil
+}
+
+// readRollbacks finds the seal before each collected rollback.
+func (c *storyCollector) readRollbacks(ctx context.Context) (err error) {
+	log := &c.history.rollbacks
+	for _, e := range c.events {
+		if e.Stream != op.LedgerStream {
+			continue
+		}
+		if log.sealedAt, err = sealedBefore(ctx, c.ledger, e.Position); err != nil {
+			return err
+		}
+		log.Observe(&e)
 	}
 	return nil
 }

@@ -10,12 +10,19 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// endWord returns the status of a story's order that has ended without running, such as "declined". It skips damaged events, which
-// the story's findings report.
+// endWord returns the status of a story's order that has ended without running, such as "declined".
 func (t *storyWriter) endWord(events []eventstore.Recorded) string {
+	if s := request.StatusOf(t.foldOrder(events), nil, time.Time{}); s.IsOver() && !s.HasBegun() {
+		return s.Word()
+	}
+	return string(request.PhaseEnded)
+}
+
+// foldOrder returns the streams of a story's order. It skips damaged events, which the story's findings report.
+func (t *storyWriter) foldOrder(events []eventstore.Recorded) request.Streams {
 	first := slices.IndexFunc(events, func(e eventstore.Recorded) bool { return nonceOf(e.Stream) != "" })
 	if first < 0 {
-		return ""
+		return request.Streams{}
 	}
 	n := op.Nonce(nonceOf(events[first].Stream))
 	in := request.Streams{Op: op.New(t.ledger, n)}
@@ -31,10 +38,7 @@ func (t *storyWriter) endWord(events []eventstore.Recorded) string {
 	if in.Request.Made != nil {
 		addWait(&in, events)
 	}
-	if s := request.StatusOf(in, nil, time.Time{}); s.IsOver() && !s.HasBegun() {
-		return s.Word()
-	}
-	return string(request.PhaseEnded)
+	return in
 }
 
 // addWait folds the streams of a request's guest.

@@ -89,6 +89,7 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		s.Steps = append(s.Steps, step)
 	}
 
+	s.unreadable = !sound
 	s.OpID = o.OpID
 	s.State = o.State
 	s.Since = o.Since

@@ -136,6 +136,9 @@ func (c *Client) Wait(ctx context.Context, nonce string, progress func(requests.
 		last = next
 	}
 
+	if last.MayHaveRun {
+		return last, errors.New("the operation's outcome is unknown: " + request.MayHaveRunDetail)
+	}
 	if last.Outcome != request.OutcomeSucceeded {
 		how := cmp.Or(string(last.Outcome), string(last.Phase))
 		return last, errors.New(strings.TrimSuffix("the operation has not succeeded: "+how+": "+last.Why, ": "))

@@ -62,6 +62,7 @@ func Refusal(a job.Answer) *route.Problem {
 	p := route.NewProblem(status, reason, a.Detail)
 	p.OpID = a.OpID
 	p.Attempt = a.Attempt
+	p.MayHaveRun = a.MayHaveRun
 	p.State = stateName(a.State)
 	p.Detail = cmp.Or(p.Detail, "the engine returned no outcome; read the op's state")
 	if a.Nonce != "" {

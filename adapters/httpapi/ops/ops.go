@@ -79,6 +79,17 @@ type Applied struct {
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
 
 	PayloadSHA256 string `json:"payload_sha256,omitempty" doc:"The digest of the document that this answer is about. Another document can have the same nonce, so compare it with yours. Omitted if none is on record."`
+
+	MayHaveRun *bool `json:"may_have_run,omitzero" nullable:"false" doc:"The order may have run after the backup from which the ledger was restored, although applied is false. Omitted unless the ledger was restored. For a nonce that isn't on record, false only counts if you have sent the audience."`
+}
+
+// WasRestored reports whether the answer comes from a ledger that was restored.
+func (a Applied) WasRestored() bool { return a.MayHaveRun != nil }
+
+type appliedNonceInput struct {
+	route.NonceInput
+
+	Audience string `query:"audience" maxLength:"256" doc:"The audience in the writ's document. A restored ledger needs it to recognise a writ that it has never seen."`
 }
 
 type (
@@ -93,7 +104,7 @@ func (a *api) registerOps() {
 	}, Op{}, "The operation.", map[int]string{404: "Nothing is on record for the nonce."}, route.ScopeRead), a.getOp)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-applied", Path: "/v1/applied/{nonce}", Summary: "Check whether a nonce has run",
-		Description: "Reads the operation's own stream, so the result is current. A nonce without a record is not applied.",
+		Description: "Reads the operation's own stream, so the result is current. A nonce without a record is not applied, but see may_have_run.",
 	}, Applied{}, "Whether the nonce is applied, and since when.", nil, route.ScopeRead), a.getApplied)
 }
 
@@ -109,7 +120,7 @@ func TargetOf(t op.Target) Target {
 	return v
 }
 
-func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOutput, error) {
+func (a *api) getApplied(ctx context.Context, in *appliedNonceInput) (*appliedOutput, error) {
 	n, p := a.FindNonce(ctx, in.Nonce)
 	if p != nil {
 		return nil, p
@@ -126,6 +137,14 @@ func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOut
 	if o.Pinned {
 		out.Body.PayloadSHA256 = o.Payload.String()
 	}
+
+	if orders, ok := restored(a.Orders); ok {
+		mayHaveRun, err := orders.MayHaveRun(ctx, n, in.Audience)
+		if err != nil {
+			return nil, a.Fault(ctx, "read an order", err)
+		}
+		out.Body.MayHaveRun = &mayHaveRun
+	}
 	return out, nil
 }
 
@@ -140,7 +159,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	for rec, err := range a.Ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
 			return nil, route.NewProblem(http.StatusNotFound, route.NotFound,
-				"no op with this nonce is on record: it was never claimed. /v1/orders/NONCE also shows orders that are still waiting")
+				a.whyNoOp()+". /v1/orders/NONCE also shows orders that are still waiting")
 		}
 		if corrupt := route.CorruptionObstacle(err); corrupt.Exists() {
 			body.Corrupt = cmp.Or(body.Corrupt, corrupt.String())
@@ -170,6 +189,9 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	body.Status, _ = a.statusOf(ctx, n)              // people need the events most when a stream is damaged
 	if s := body.Status; s != nil && s.Class != "" { // the status has what people ordered, even if the op never began
 		body.Class, body.Target, body.Name = string(s.Class), new(TargetOf(s.Target)), s.Name
+	}
+	if s := body.Status; s != nil && s.MayHaveRun {
+		body.Detail = request.MayHaveRunDetail
 	}
 	return &opOutput{Body: body}, nil
 }

@@ -80,6 +80,9 @@ func (a *api) itemsOf(ctx context.Context, rows []status.Op) []OpItem {
 		if s != nil {
 			items[i].Name = s.Name
 		}
+		if s != nil && s.MayHaveRun && items[i].EndedBy == "" { // a person's reason stays
+			items[i].Detail = request.MayHaveRunDetail
+		}
 	}
 	return items
 }

@@ -18,12 +18,14 @@ type Destroyed struct {
 	Found    time.Time `json:"found" doc:"When writ noticed it."`
 	Replaced bool      `json:"replaced,omitempty" doc:"A backup was restored over the guest."`
 	Failed   string    `json:"failed,omitempty" doc:"The task's exit status, if the task failed. The target may then be partly gone."`
+
+	LostAttempt bool `json:"lost_attempt,omitzero" doc:"writ itself started the task, after the backup from which its ledger was restored. This is no bypass."`
 }
 
 // destroyedOf converts an event to its JSON form.
 func destroyedOf(e *outside.Destroyed) Destroyed {
 	return Destroyed{
 		Target: TargetOf(e.Target), Name: e.Name, User: e.User, UPID: e.UPID, Outcome: string(e.Outcome()), Detail: e.String(),
-		Time: e.Time.UTC(), Found: e.At.UTC(), Replaced: e.Replaced, Failed: e.Failed,
+		Time: e.Time.UTC(), Found: e.At.UTC(), Replaced: e.Replaced, Failed: e.Failed, LostAttempt: e.IsLostAttempt(),
 	}
 }

@@ -345,6 +345,7 @@ type recoveryAPI struct {
 	RecoveryEngine
 
 	queue       RecoveryQueue
+	orders      Orders                                                // may be nil
 	view        *projections.Runner                                   // of the queue; may be nil
 	settlements Settlements                                           // may be nil
 	readGuest   func(context.Context, op.Target) (op.Observed, error) // may be nil
@@ -361,7 +362,8 @@ func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue Recover
 ) (live, withoutHost RecoveryReader) {
 	a := &recoveryAPI{
 		Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest, gone: new(sync.Map),
-		view: cfg.QueueView,
+		orders: cfg.Orders,
+		view:   cfg.QueueView,
 	}
 	a.registerRecovery()
 	a.registerSettle()

@@ -27,8 +27,9 @@ type resolveInput struct {
 }
 
 type voidInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
-	Body  struct {
+	Nonce    string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
+	Audience string `query:"audience" maxLength:"256" doc:"The audience in the writ's document. A restored ledger needs it to recognise a writ that it has never seen."`
+	Body     struct {
 		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason for voiding it. It is recorded for people and auditors."`
 	}
 }
@@ -43,6 +44,8 @@ type Settled struct {
 	Spent      bool      `json:"spent" doc:"The nonce can never run again. If false, the same writ may be submitted again while it is valid."`
 	Detail     string    `json:"detail" doc:"What is on record, for people."`
 	Since      time.Time `json:"since" doc:"When the operation entered its state."`
+
+	MayHaveRun bool `json:"may_have_run,omitzero" doc:"The order may have run after the backup from which the ledger was restored."`
 }
 
 type settledOutput struct{ Body Settled }
@@ -117,6 +120,10 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 	if ans.Outcome != job.Voided {
 		return nil, tooLate(n, ans)
 	}
+
+	if orders, ok := restored(a.orders); ok {
+		ans = orders.CorrectAnswer(ctx, ans, n, in.Audience)
+	}
 	return &settledOutput{Body: settled(ans)}, nil
 }
 
@@ -159,7 +166,7 @@ func tooLate(n op.Nonce, a job.Answer) *route.Problem {
 func settled(a job.Answer) Settled {
 	s := Settled{
 		NonceShort: a.Nonce.Short(), OpID: a.OpID, Attempt: a.Attempt, State: stateName(a.State),
-		Spent: a.State != op.StateFailedClean, Detail: a.Detail, Since: a.Since.UTC(),
+		Spent: a.State != op.StateFailedClean, Detail: a.Detail, Since: a.Since.UTC(), MayHaveRun: a.MayHaveRun,
 	}
 	switch {
 	case a.Failure != nil:

@@ -145,7 +145,7 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 		ans = a.await(ctx, ans.Nonce, wait)
 	}
 
-	status, body, p := Result(ans)
+	status, body, p := Result(a.correctSubmission(ctx, ans, envelope))
 	if len(envelope) == 0 && ans.OpID != "" {
 		// The caller doesn't know this nonce, and it isn't secret.
 		body.Nonce = string(ans.Nonce)

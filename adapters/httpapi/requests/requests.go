@@ -194,6 +194,9 @@ func (a *api) showRequest(ctx context.Context, r *request.Request) OpRequest {
 	}
 	if r.State == request.StateSubmitted {
 		v.Op = a.requestedOp(ctx, r.Nonce)
+		if p := v.Op.Problem; p != nil && r.OrderStatus().MayHaveRun {
+			p.MayHaveRun, p.Detail = true, request.MayHaveRunDetail
+		}
 	}
 	return v
 }

@@ -81,6 +81,8 @@ type Problem struct {
 	Damaged bool `json:"damaged,omitzero" doc:"A record is damaged, or needs a newer version, so a retry doesn't help."`
 	Lasting bool `json:"lasting,omitzero" doc:"A quick retry won't help. For example, the ledger has moved to another store."`
 
+	MayHaveRun bool `json:"may_have_run,omitzero" doc:"The order may have run after the backup from which the ledger was restored."`
+
 	Resume string `json:"resume,omitempty" doc:"With cursor-lost: the cursor at which the ledger continues after the restore, or start."`
 
 	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"Which fields are invalid."`

@@ -1,8 +1,6 @@
 package access
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"strconv"
 	"strings"
 	"time"
@@ -30,19 +28,8 @@ func (s *ServiceUser) Mode() TokenMode {
 	return ModeAttempt
 }
 
-// An attempt's token name depends only on its nonce and number. So all copies of a ledger, even old ones, use the same name, and
-// the host lets only one of them create the token. All names for one nonce share a prefix: 160 bits of a SHA-256, which don't
-// reveal the nonce.
-const (
-	tokenTag    = "writ-attempt-token-v1\x00"
-	prefixBytes = 20
-)
-
 // TokenPrefix returns the prefix that all token names for a nonce share.
-func TokenPrefix(n op.Nonce) string {
-	sum := sha256.Sum256([]byte(tokenTag + string(n)))
-	return "w-" + hex.EncodeToString(sum[:prefixBytes]) + "-"
-}
+func TokenPrefix(n op.Nonce) string { return n.TokenPrefix() }
 
 // TokenName returns the name of an attempt's token. It has at most 52 characters, because it becomes part of a
 // task's UPID, which the host uses as a file name.

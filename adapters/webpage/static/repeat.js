@@ -4,8 +4,9 @@ import { insisting, textOf } from './api.js';
 import { decliner } from './decline.js';
 import { element, icon } from './element.js';
 import { fullStop, plain } from './words.js';
+import { mayHaveRun } from './restored.js';
 
-/** @typedef {{nonce: string, outcome?: string, remedy?: string, late_no?: {by: string, reason: string}}} Status */
+/** @typedef {{nonce: string, outcome?: string, remedy?: string, may_have_run?: boolean, late_no?: {by: string, reason: string}}} Status */
 
 /**
  * afterNo returns a note about a no that came during an attempt, or that has left the guest protected.
@@ -54,6 +55,8 @@ export function repeatNote({ session, signal }, draw, look) {
   }
 
   return status => {
+    if (mayHaveRun({ status })) return false; // the restore has voided it, and the view's lead says how to check
+
     const result = element('p', { role: 'status', key: 'declined', hidden: !said }, said);
     const after = status && afterNo(status);
     if (after) return after;

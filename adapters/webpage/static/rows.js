@@ -122,7 +122,8 @@ export const outsideRow = o => row({
   small: time(o.time),
 });
 
-export function outsideText({ upid, user, failed, replaced }) {
+export function outsideText({ upid, user, failed, replaced, lost_attempt: lost }) {
+  if (lost) return 'writ did this after the backup from which it was restored.';
   if (!upid) return 'No task of Proxmox VE shows who destroyed or moved it.';
   if (failed) return `${user} tried to destroy it, and a part may be gone: ${fullStop(failed)}`;
   return replaced ? `${user} restored a backup over it.` : `${user} destroyed it in Proxmox VE.`;

@@ -6,6 +6,7 @@ import { classes } from './order/classes.js';
 import { decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn } from './phrases.js';
 import { beforeReason, rewordings } from './rewordings.js';
 import { withReadersTimes } from './time.js';
+import { mayHaveRun, mayHaveRunText } from './restored.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
 
@@ -66,7 +67,7 @@ export const questionText = op => `Was ${objectText(op)} ${done(op)}?`;
 // newsText returns what became of an operation: 'web-3 was destroyed'. `unknown` says that people
 // have to settle it. The state 'approved' is of a request that waits for its day.
 export function newsText(op, unknown = false) {
-  if (!op.class) return 'A request was declined';
+  if (!op.class) return mayHaveRun(op) ? 'An operation may have run' : 'A request was declined';
   const what = sentence(objectText(op)), how = done(op);
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
   if (isBlocked(op)) return `${sentence(targetText({ ...op, name: nameNow(op.detail) ?? op.name }))} was spared`;
@@ -102,7 +103,7 @@ export const isRetried = op => op.state === 'failed' && op.status?.phase === 'wa
 
 function isUnknown(op) {
   const effectUnknown = op.state === 'failed' && op.effect === 'unknown';
-  return op.outcome === 'unknown' || Boolean(op.corrupt) || effectUnknown;
+  return op.outcome === 'unknown' || Boolean(op.corrupt) || effectUnknown || mayHaveRun(op);
 }
 
 // outcomeOf returns the word, the sign and the colour of how an operation stands.
@@ -130,6 +131,7 @@ const reasons = {
 
 // isBlocked reports whether writ found something other than what people had signed for, and did nothing.
 export function isBlocked(op) {
+  if (mayHaveRun(op)) return false;
   if (op.outcome) return op.outcome === 'blocked';
   const failedPrecondition = op.state === 'failed' && op.effect === 'none' && op.kind === 'precondition';
   return failedPrecondition && obstaclesIn(op.detail).some(isUnexpected);
@@ -174,6 +176,7 @@ export function interruptionOf({ class: name, plan: { stops } }) {
 // whyText returns in a sentence or two why an operation was blocked or has failed. `before` is the
 // name that the guest had when people signed.
 export function whyText(op, before) {
+  if (mayHaveRun(op)) return mayHaveRunText;
   if (op.state === 'voided') return op.ended_by ? quotedReason(op.status?.why || op.detail) : fullStop(op.detail ?? '');
   if (isRetried(op)) return fullStop(op.status.why ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';

@@ -29,7 +29,8 @@ type JobResult struct {
 	// where they apply. Its text never contains the token.
 	Err error
 	// Answer has the details, such as the op's nonce, its task, and the effect of a failure. If a failure has spent the writ, every
-	// later refusal has it in Answer.Failure. Such a refusal is final, and never wraps [ErrUnknown].
+	// later refusal has it in Answer.Failure. Such a refusal is final, and never wraps [ErrUnknown]. The same goes for
+	// Answer.MayHaveRun, which marks a writ that may have run after the backup from which the ledger was restored.
 	Answer job.Answer
 }
 

@@ -66,6 +66,7 @@ func (s *Service) RunJob(ctx context.Context, intent op.Intent, writ []byte, exe
 		if answer.Outcome == job.InFlight {
 			answer = s.awaitEnd(ctx, answer)
 		}
+		answer = s.service.Desk.CorrectAnswer(ctx, answer, doc.Nonce, doc.Audience)
 		return ctx.Err()
 	})
 	return x.result(answer, sub.Intent, interrupted)

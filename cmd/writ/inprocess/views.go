@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -18,6 +19,9 @@ func (s *Service) AppliedKeys(ctx context.Context) iter.Seq2[appliedkeys.Entry, 
 		for more := true; more; more = page.Next != 0 {
 			err := s.readView(ctx, appliedkeys.View{}, func(ctx context.Context, view *projections.Runner) (err error) {
 				page, err = appliedkeys.Current(view).List(ctx, page.Next, appliedkeys.MaxLimit)
+				for i := 0; i < len(page.Entries) && err == nil; i++ {
+					err = s.addMayHaveRun(ctx, &page.Entries[i])
+				}
 				return err
 			})
 			if err != nil {
@@ -31,6 +35,13 @@ func (s *Service) AppliedKeys(ctx context.Context) iter.Seq2[appliedkeys.Entry, 
 			}
 		}
 	}
+}
+
+func (s *Service) addMayHaveRun(ctx context.Context, e *appliedkeys.Entry) (err error) {
+	if e.State == op.StateVoided && e.Corrupt == "" { // the other entries have an effect
+		e.MayHaveRun, err = s.service.Desk.MayHaveRun(ctx, e.Nonce, "")
+	}
+	return err
 }
 
 // RecoveryQueue returns the unfinished ops, oldest first: those in flight, those whose guest is still protected against a late call,

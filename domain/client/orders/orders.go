@@ -93,6 +93,8 @@ type Config struct {
 	Requests Requests
 	Standing standing.Orderer // nil: people are asked for everything
 	Clock    journal.Clock
+	// Rollbacks correct the end of a task whose order may have run after a backup. Optional.
+	Rollbacks request.Rollbacks
 	// Rotations is standing.Desk.RotationsOf. Optional.
 	Rotations func(ctx context.Context, client string) ([]signedop.StandingOrder, error)
 	// LiftsKeeps is standing.Desk.LiftsKeeps; nil: no stop of a kept guest passes.

@@ -64,6 +64,9 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	in.Call = &call
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
+	if p.task.Phase == Ended && len(d.cfg.Rollbacks) > 0 && d.cfg.Rollbacks.MayHaveRun(in.Timeline()) {
+		p.task.Exit = request.MayHaveRunDetail
+	}
 	if p.delay = in.Delays.Current(o); p.delay != nil && p.task.untried {
 		p.task.delay = delayError{"delayed", p.delay.Why}
 		p.task.delayed, p.task.namesOthers, p.task.Waits = true, true, p.task.delay.Error()

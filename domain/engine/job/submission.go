@@ -129,6 +129,8 @@ type Answer struct {
 	ExitStatus string
 	// Lasting is set if a void is Unavailable for another cause than an outage of the ledger.
 	Lasting bool
+	// MayHaveRun is set if the ledger was restored, and the order may have run after the backup. The engine's callers set it.
+	MayHaveRun bool
 	// Fenced is set if the op is Unavailable until a fence on its guest is lifted.
 	Fenced bool
 	// Uncertain is set if the op is Unavailable, but may be on record and run.

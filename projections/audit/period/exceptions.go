@@ -58,7 +58,8 @@ var headings = []heading{
 	},
 	{
 		Rollback, "Accepted rollbacks",
-		"The record was replaced with an older copy. Operations after that copy are missing from this report.",
+		"The record was replaced with an older copy. Operations after that copy are missing from this report, " +
+			"except for the destroys that Proxmox VE still listed.",
 	},
 	{
 		NewKey, "Approved with a key that was less than a day old",
@@ -124,6 +125,7 @@ func (p *replay) rollbackAccepted(e op.RollbackAccepted) {
 		x.Text += fmt.Sprintf(" Proxmox VE knew %s that the copy lacks.", count(n, "attempt"))
 	}
 	p.Exceptions = append(p.Exceptions, x)
+	p.listDoubtful(e.At)
 }
 
 func (p *replay) alarmRaised(e notice.RaisedAlarm) {
@@ -153,19 +155,22 @@ func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 		return
 	}
 	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String()), Text: "This raised an alarm.", marked: true, isAlarm: !e.Expected}
-	if e.Expected {
+	if e.IsLostAttempt() {
+		x.Kind, x.rank = Rollback, 1
+		x.Text = "The task ran under the token of one of writ's attempts, after the backup from which the record was restored."
+	} else if e.Expected {
 		x.Text, x.rank = "The configuration expects this of the user, or writ setup removed its own guest. There was no alarm.", 1
 	}
 	p.Exceptions = append(p.Exceptions, x)
 	p.outside = append(p.outside, outsideRow(e, x, number))
 }
 
-// outsideRow returns the CSV's row for something that was destroyed outside writ.
+// outsideRow returns the CSV's row for something that was destroyed without an op on record.
 func outsideRow(e outside.Destroyed, x Exception, number uint64) *Operation {
 	row := &Operation{
 		Began: x.At, Ended: x.At, Action: "Destroy", Outcome: Done, Evidence: x.Title,
 		Target: audit.SafeLine(e.Target.String()), VMID: vmidOf(e.Target), Name: audit.SafeLine(e.Name),
-		Exceptions: []Kind{WithoutOrder}, kind: WithoutOrder, first: number, last: number,
+		Exceptions: []Kind{x.Kind}, kind: x.Kind, first: number, last: number,
 	}
 	row.Requester = audit.SafeLine(e.User)
 	if e.Replaced {

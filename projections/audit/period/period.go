@@ -93,7 +93,7 @@ type Report struct {
 	// Stories are those of the guests that had the report's VMID in the period.
 	Stories []*audit.GuestStory
 
-	outside []*Operation // the CSV's rows for what was destroyed outside writ
+	outside []*Operation // the CSV's rows for what was destroyed, or may have been, without an op on record
 	starts  []*start
 }
 
@@ -124,6 +124,10 @@ type replay struct {
 	active      time.Time
 	lastRecord  eventstore.Recorded // see followStarts
 	periodEnded bool
+
+	number            uint64 // of the present event
+	rollbacks         audit.RollbackLog
+	declinedTimelines []request.Timeline // one for each note in Declined
 }
 
 // Build verifies a ledger, and returns its report. It fails if the ledger can't be read to its end. changes writes the
@@ -160,6 +164,7 @@ func Build(
 
 	p.Last = audit.TimeOf(&last)
 	p.sumUp()
+	p.withdrawDenials()
 	p.findExceptions()
 	return p.Report, nil
 }
@@ -172,6 +177,8 @@ var orderStreams = eventstore.Filter{
 // observe collects an event. It skips unreadable ones, which the audit reports.
 func (p *replay) observe(e audit.Observed) {
 	rec := e.Event
+	p.number = e.Number
+	p.rollbacks.Observe(rec)
 	p.followGuests(e)
 	p.followStarts(rec)
 	if !p.periodEnded && !p.Until.IsZero() && orderStreams.Passes(rec.Stream) && !p.before(audit.TimeOf(rec)) {

@@ -28,6 +28,7 @@ type asked struct {
 	by       requester // as of the request: a guest in the recycle bin is destroyed many days later
 	via      string
 	backups  Backups
+	doubted  bool // the report says that it may have run
 	// earlierDay is the day of the wait whose order it has replaced.
 	earlierDay time.Time
 }
@@ -106,6 +107,7 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 	if s.Outcome == request.OutcomeKept || s.Outcome == request.OutcomeDeclined {
 		fate = strings.ToUpper(s.Word()[:1]) + s.Word()[1:]
 	}
+	p.declinedTimelines = append(p.declinedTimelines, a.streams.Timeline())
 	p.declined[short(n)] = len(p.Declined)
 	p.Declined = append(p.Declined, a.note(e.At, fmt.Sprintf("%s by %s: “%s”.", fate, audit.SafeLine(e.By), text(e.Reason))))
 }

@@ -69,9 +69,10 @@ type Operation struct {
 	failedClaim *op.Started          // for a void that follows, because the audit forgets it
 	sidesteps   []Exception          // of the kinds NewRule and Overruled
 	settlements []settlement         // of all attempts
-	first, last uint64               // numbers of its events
-	listed      bool                 // an attempt falls in the period
-	kind        Kind                 // of a row of the CSV that isn't an operation
+	timeline    request.Timeline
+	first, last uint64 // numbers of its events
+	listed      bool   // an attempt falls in the period
+	kind        Kind   // of a row of the CSV that isn't an operation
 }
 
 // Backups are those that the record shows for a guest.
@@ -129,6 +130,7 @@ func (p *replay) opEvent(e audit.Observed) {
 func (p *replay) follow(row *Operation, e audit.Observed) {
 	o := e.Op
 	row.last = e.Number
+	row.followTimeline(e)
 	if row.Outcome == Unsettled { // the event belongs to an attempt
 		p.listIfInPeriod(row, row.Attempted, o.Since)
 	}

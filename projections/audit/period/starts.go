@@ -67,7 +67,7 @@ func startNotes(starts []*start) (all []Note) {
 		}
 		said = append(said, s.destroys[:min(len(s.destroys), maxStarts)]...)
 		if len(s.destroys) > maxStarts {
-			said = append(said, "In all, that time has "+count(len(s.destroys), "destroy")+" outside writ")
+			said = append(said, "In all, that time has "+count(len(s.destroys), "destroy")+" without an operation on record")
 		}
 		title := "Instance " + audit.SafeLine(s.instance) + " started or took over"
 		all = append(all, Note{At: s.at, Title: title, Text: strings.Join(said, ". ") + "."})

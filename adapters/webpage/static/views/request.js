@@ -23,6 +23,7 @@ import {
   missingApprovals, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, signersText, targetText, underOrderOf,
   whyText,
 } from '../words.js';
+import { mayHaveRun, mayHaveRunText } from '../restored.js';
 
 export async function show(place, [nonce], context) {
   const { get, post, session } = context;
@@ -142,7 +143,8 @@ export async function show(place, [nonce], context) {
         : holdText(request) || request.status?.waits_for === 'approval' ? `${orderText(request)}: the request is held back`
         : newsText({ ...request, state: 'approved' }),
       lead: [
-        !isOpen(request) && outcome !== 'expired' &&
+        mayHaveRun(request) && `${mayHaveRunText} `,
+        !isOpen(request) && outcome !== 'expired' && (by || !mayHaveRun(request)) &&
           [by ? `${by} ${outcome} it ` : 'It ended ',
             time(request.status?.ended_at ?? request.ended_at),
             by ? `${quotedReason(request.why || request.status.why, ': ')}. ` : `: ${fullStop(request.why)} `],
@@ -408,6 +410,7 @@ function opOf(request) {
   const { answer, problem } = request.op ?? {};
   const { class: cls, target } = request, detail = (answer ?? problem)?.detail;
   const op = { class: cls, target, name: nameNow(detail) ?? request.name, detail, since: request.ended_at };
+  if (mayHaveRun(request)) op.status = request.status;
   if (answer) return { ...op, state: answer.state, since: answer.since, indeterminate: answer.outcome === 'indeterminate' };
   return { ...op, state: problem?.state ?? 'started', effect: problem?.effect, kind: problem?.reason };
 }
@@ -415,7 +418,7 @@ function opOf(request) {
 const isRunning = op => !op.indeterminate && ['started', 'launching', 'task-running'].includes(op.state);
 
 function steps(request, op) {
-  const sent = op.state !== 'started' && op.state !== 'failed';
+  const sent = op.state !== 'started' && op.state !== 'failed' && !mayHaveRun(op);
   const running = isRunning(op);
   const { word, sign, colour } = outcomeOf(op, op.indeterminate);
   const step = (key, style, sign, text, at, current) =>

@@ -25,6 +25,9 @@ import (
 	"github.com/writ-pve/writ/domain/restore"
 )
 
+// TellSubscribers is the advice of the commands that accept a rollback.
+const TellSubscribers = "If programs subscribe to writ's events, see After a restore in docs/subscribers.md."
+
 // CompareWithHost finds out what the host knows and a copy of the ledger doesn't. It calls visit for each guest, unless that is nil.
 func CompareWithHost(
 	ctx context.Context, l *Ledger, host *proxmox.Host, visit func(op.Guest, inventory.GuestConfig),

@@ -29,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
@@ -66,6 +67,11 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	rollbacks, err := audit.ReadRollbacks(ctx, l.store)
+	if err != nil {
+		return err
+	}
+
 	var (
 		statuses = l.newView(ctx, status.View{})
 		applied  = l.newView(ctx, appliedkeys.View{})
@@ -88,8 +94,12 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},
 		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
+	if len(rollbacks) > 0 { // a call at the gateway may have run
+		l.prepare["applied"] = append(l.prepare["applied"], asked.build)
+	}
+
 	desk, err := request.NewDesk(request.Config{
-		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,
+		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then, Rollbacks: rollbacks,
 		Requests: requests.New(asked.Runner, l.store), Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
 		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt, FrozenAt: orders.FrozenAt,
 		OnGuest: func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {

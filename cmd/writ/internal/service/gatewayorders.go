@@ -32,6 +32,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book:            book,
 		Store:           store,
+		Rollbacks:       s.rollbacks,
 		Engine:          s.promptEngine(),
 		Host:            s.Host,
 		Requests:        s.Desk,

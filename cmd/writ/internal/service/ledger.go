@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // A ledgerPart opens the ledger.
@@ -44,7 +45,10 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 	if s.forks, err = journal.ReadForks(ctx, store); err != nil {
 		return err
 	}
-	s.provenance, err = leader.ReadProvenance(ctx, store)
+	if s.provenance, err = leader.ReadProvenance(ctx, store); err != nil {
+		return err
+	}
+	s.rollbacks, err = audit.ReadRollbacks(ctx, store)
 	return err
 }
 

@@ -76,6 +76,7 @@ type Service struct {
 	tracer         *tracing.Tracer // nil unless ops are traced
 	trust          *hosttrust.Trust
 	provenance     leader.Provenance
+	rollbacks      request.Rollbacks
 	forks          []journal.Fork
 	features       eventstore.Store // the ledger, for what older versions may not be able to read
 	subscribed     eventstore.Store // the ledger, for other programs that follow it

@@ -124,5 +124,6 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			"Next: start the service, and sign again what is still wanted. "+
 			"With --config, writ sign asks the service for its audience;\n"+
 			"without --config, give --audience %s\n", done.Audience, done.Was, done.Audience)
+		fmt.Fprintln(w, "\n"+ledger.TellSubscribers)
 	})
 }

@@ -47,6 +47,9 @@ func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests
 	_, writ, err := writfile.ReadWrit(given) // first, because a file may be named after its nonce
 	if err != nil && apiclient.IsID(given) {
 		o, err := c.API().Order(ctx, apiclient.BareID(given), "")
+		if isUnknownOrder(err) {
+			err = afterRestore(ctx, c, apiclient.BareID(given), nil, err)
+		}
 		return o, nil, err
 	}
 	if err != nil {
@@ -54,11 +57,29 @@ func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests
 	}
 
 	o, err := c.API().Order(ctx, string(writ.Nonce()), "")
-	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.NotFound {
+	if isUnknownOrder(err) {
 		err = fmt.Errorf("%s hasn't run here, or you may not see it. If it was refused, writ refusals says why. "+
 			"If it was never submitted, use writ submit", given)
+		err = afterRestore(ctx, c, string(writ.Nonce()), writ, err)
 	}
 	return o, writ, err
+}
+
+func isUnknownOrder(err error) bool {
+	p, ok := errors.AsType[*route.Problem](err)
+	return ok && p.Reason == route.NotFound
+}
+
+// afterRestore corrects the error for an unknown order, if a restore may have lost that order.
+func afterRestore(ctx context.Context, c *apiclient.Client, id string, writ *signedop.Unverified, unknown error) error {
+	switch answer, _ := c.IsApplied(ctx, id, writ); {
+	case !answer.WasRestored():
+	case *answer.MayHaveRun:
+		return fmt.Errorf("order %.8s isn't on record, but %s", id, request.MayHaveRunDetail)
+	case writ == nil:
+		return fmt.Errorf("%w. But %s", unknown, apiclient.RestoreNote)
+	}
+	return unknown
 }
 
 // showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.

@@ -268,6 +268,9 @@ func endText(w io.Writer, r *requests.OpRequest, word string) {
 		by = " by " + r.EndedBy
 	}
 	fmt.Fprintf(w, "%s%s: %s\n", word, by, console.Reason(r.Why, hasPersonsReason(r)))
+	if s := r.OrderStatus(); s.MayHaveRun && r.Why != request.MayHaveRunDetail {
+		fmt.Fprintf(w, "  CAREFUL   %s\n", console.OneLine(s.Remedy))
+	}
 	if word != r.Word() {
 		fmt.Fprintf(w, "  outcome   %s\n", r.Word())
 	}

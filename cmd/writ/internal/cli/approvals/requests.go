@@ -93,7 +93,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			}
 
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class,
-				cmp.Or(console.OneLine(r.Title), apiclient.TargetText(r.Target, r.Name)), state,
+				cmp.Or(console.OneLine(r.Title), apiclient.TargetText(r.Target, r.Name)), state+apiclient.DoubtText(r.Status),
 				apiclient.ApprovalsText(&r), asker, console.OneLine(r.Reason))
 		}
 		_ = t.Flush()

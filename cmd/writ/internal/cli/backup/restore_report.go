@@ -177,7 +177,8 @@ func (r restoreResult) text(out io.Writer) {
 	w := console.SafeWriter{W: out}
 	fmt.Fprintf(w, "\nRestored ledger %s as of %s. Its audience is %s.\n", r.Ledger, backupTime(r.MadeAt), r.Audience)
 	fmt.Fprintln(w, "Earlier writs and standing orders are void, and all browsers are signed out.\n"+
-		"The ledger lacks what was destroyed since.")
+		"The ledger lacks what was destroyed since. The service adds the destroys that Proxmox VE still lists.")
+	fmt.Fprintln(w, ledger.TellSubscribers)
 
 	printList(w, "These requests are closed. Make them again if they are still wanted:", r.Closed)
 	printList(w, "These guests were waiting. They stay until you keep them or request them again:", r.Stranded)

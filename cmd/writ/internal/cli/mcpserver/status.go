@@ -31,12 +31,16 @@ func waitOf(r requests.OpRequest) *waitView {
 	return v
 }
 
+const mayHaveRun = "The request can't run any more, but it " + request.MayHaveRunText + ". Ask people to check its target."
+
 // statusOf describes the status of a request and its guest.
 func statusOf(r requests.OpRequest) string {
 	s := r.OrderStatus()
 	guest, day := guestInWords(r), console.Time(s.RunsAt)
 	wait := strings.TrimSuffix(short(s.WaitText(), maxText)+". "+s.Remedy, ". ") + "."
 	switch {
+	case s.MayHaveRun:
+		return guest + mayHaveRun
 	case s.Phase == request.PhaseEnded:
 		return guest + "The request has ended: " + s.Word() + "."
 	case s.Phase == request.PhaseStranded:
@@ -79,6 +83,10 @@ func guestInWords(r requests.OpRequest) string {
 // whatWasDone says what a request has done although its own operation has had no effect, and what to do next.
 func (s *server) whatWasDone(ctx context.Context, r requests.OpRequest) string {
 	done := guestInWords(r)
+	if r.OrderStatus().MayHaveRun {
+		return done + mayHaveRun
+	}
+
 	if r.After != "" {
 		switch stop, err := s.service.Request(ctx, op.Nonce(r.After)); {
 		case err == nil && stop.OrderStatus().Outcome == request.OutcomeSucceeded:

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func newAppliedCmd(a *app) *cobra.Command {
@@ -32,7 +33,8 @@ With an id or a writ file, it answers whether that one was applied. Its exit cod
   1  the service can't be reached, or no order has that short id
   3  not yet: it is in flight, or its outcome is unknown
   5  it was not applied, or the file's nonce belongs to another document
-  7  it has failed, and may have had an effect`,
+  7  it has failed, and may have had an effect; or writ was restored from a backup,
+     and it may have run after that backup`,
 		Example: `  writ applied
   writ applied 6f1c9a0e
   writ --json applied --limit 500`,
@@ -97,8 +99,8 @@ func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string
 		return console.Usagef("%q is neither an id nor a writ file: %v. For a guest, use --guest", given, err)
 	}
 
-	var answer ops.Applied
-	if err := c.Get(ctx, "/v1/applied/"+id, &answer); err != nil {
+	answer, err := c.IsApplied(ctx, id, writ)
+	if err != nil {
 		return err
 	}
 	if err := writfile.CheckSameDocument(a.Console, writ, answer.PayloadSHA256, answer.Applied); err != nil {
@@ -106,6 +108,12 @@ func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string
 	}
 
 	text, code := appliedVerdict(answer)
+	if code == console.ExitRefused && writ == nil && answer.WasRestored() {
+		if order, _ := c.API().Order(ctx, id, ""); order.Class == "" { // the ledger has never seen its document
+			text += ". But " + apiclient.RestoreNote
+		}
+	}
+
 	if err := a.Show(answer, func(w io.Writer) { fmt.Fprintln(console.SafeWriter{W: w}, text) }); err != nil || answer.Applied {
 		return err
 	}
@@ -117,6 +125,8 @@ func appliedVerdict(a ops.Applied) (text string, exitCode int) {
 	switch {
 	case a.Applied:
 		return fmt.Sprintf("applied: %s took effect at %s", id, since), 0
+	case a.WasRestored() && *a.MayHaveRun:
+		return fmt.Sprintf("not known: %s %s. %s", id, request.MayHaveRunText, request.HowToCheck), console.ExitHostFailed
 	case a.State == op.Absent.String():
 		return fmt.Sprintf("not applied: %s has no attempt on record", id), console.ExitRefused
 	case a.State == op.StateVoided.String():
@@ -152,7 +162,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		if n.Corrupt != "" {
 			state = "corrupt"
 		} else if n.Status != nil {
-			state = n.Status.Word()
+			state = n.Status.Word() + apiclient.DoubtText(n.Status)
 		}
 
 		class, target := "-", "-" // of a writ that was voided before the service saw it

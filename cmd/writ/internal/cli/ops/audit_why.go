@@ -264,7 +264,9 @@ func (s *whyAnswer) explainOnlyOrder(ctx context.Context, excerpt audit.Reader) 
 	if len(s.Candidates) != 1 || excerpt == nil {
 		return
 	}
-	if order, err := audit.Why(ctx, excerpt, s.Candidates[0].NonceShort); err == nil && len(order.Findings) == 0 {
+
+	order, err := audit.Why(ctx, excerpt, s.Candidates[0].NonceShort)
+	if err == nil && len(order.Findings) == 0 && !order.MayHaveRun { // that depends on a seal, which the excerpt lacks
 		s.Order = order
 	}
 }

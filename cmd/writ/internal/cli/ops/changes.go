@@ -254,7 +254,7 @@ func activityRow(item ops.ActivityItem) string {
 		if o.State == "voided" {
 			who = cmp.Or(o.EndedBy, "the service")
 		}
-		return row(cmp.Or(o.Retried, o.Began), who, outcome, what)
+		return row(cmp.Or(o.Retried, o.Began), who, outcome+apiclient.DoubtText(o.Status), what)
 	}
 
 	c := item.Change

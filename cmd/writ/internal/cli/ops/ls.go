@@ -233,6 +233,7 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 			state = "corrupt"
 		case o.Status != nil && slices.Contains(ops.StatusWords(), o.Status.Word()):
 			state, o.Detail = o.Status.Word(), o.Status.Why
+		case o.Status != nil && o.Status.MayHaveRun: // its effect on record proves nothing
 		case o.State == "failed":
 			state += ", effect " + o.Effect
 		case o.Outcome == "unknown":
@@ -244,7 +245,7 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 			when = now.Sub(o.Since).Round(time.Second).String()
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class,
-			cmp.Or(console.OneLine(o.Title), apiclient.TargetText(o.Target, o.Name)), state,
+			cmp.Or(console.OneLine(o.Title), apiclient.TargetText(o.Target, o.Name)), state+apiclient.DoubtText(o.Status),
 			when, detailText(&o))
 	}
 	_ = t.Flush()

@@ -73,7 +73,9 @@ func opText(w io.Writer, o ops.Op) {
 		row("op", apiclient.AttemptText(w, o.OpID, o.Attempt))
 	}
 	row("upid", o.UPID)
-	row("effect", o.Effect)
+	if o.Status == nil || !o.Status.MayHaveRun {
+		row("effect", o.Effect)
+	}
 	row("left behind", strings.Join(o.LeftBehind, ", "))
 	row("detail", console.Plain(o.Detail))
 	row("CORRUPT", o.Corrupt)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 func newVoidCmd(a *app) *cobra.Command {
@@ -43,13 +45,12 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			n, err := nonceOrWrit(ctx, c, args[0])
+			n, writ, err := nonceOrWrit(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 
-			s := postSettlement(ctx, c, "/v1/ops/"+string(n)+"/void", map[string]string{"reason": reason},
-				"Void it again to be certain.")
+			s := postVoid(ctx, c, n, writ, reason)
 			if s.Problem != nil {
 				s.Code = apiclient.ExitCodeOfVoid(s.Problem)
 			}
@@ -62,20 +63,31 @@ Exit codes:
 	return cmd
 }
 
+// postVoid voids a nonce. The writ is nil if the caller only has an id.
+func postVoid(ctx context.Context, c *apiclient.Client, n op.Nonce, writ *signedop.Unverified, reason string) settlement {
+	path := "/v1/ops/" + string(n) + "/void" + apiclient.AudienceQuery(writ)
+	s := postSettlement(ctx, c, path, map[string]string{"reason": reason}, "Void it again to be certain.")
+
+	if writ != nil && s.Problem != nil && s.Problem.Status == http.StatusUnprocessableEntity { // an older service rejects the audience
+		return postVoid(ctx, c, n, nil, reason)
+	}
+	return s
+}
+
 // nonceOrWrit accepts the id of an op, an attempt or a request, or a writ file.
-func nonceOrWrit(ctx context.Context, c *apiclient.Client, arg string) (op.Nonce, error) {
+func nonceOrWrit(ctx context.Context, c *apiclient.Client, arg string) (op.Nonce, *signedop.Unverified, error) {
 	if n, err := op.ParseNonce(arg); err == nil {
-		return n, nil
+		return n, nil, nil
 	}
 	if apiclient.IsID(arg) && files.Stat(arg) == nil {
 		n, err := findOpOrRequest(ctx, c, arg)
-		return n, apiclient.WarnIfUnavailable(err, "Nothing was voided, so the writ may still run")
+		return n, nil, apiclient.WarnIfUnavailable(err, "Nothing was voided, so the writ may still run")
 	}
 	_, u, err := writfile.ReadWrit(arg)
 	if err != nil {
-		return "", fmt.Errorf("%q is neither an id nor a readable file: %w", arg, err)
+		return "", nil, fmt.Errorf("%q is neither an id nor a readable file: %w", arg, err)
 	}
-	return u.Nonce(), nil
+	return u.Nonce(), u, nil
 }
 
 // findOpOrRequest completes an id. An open request has no op yet, so it can share its first digits with one unnoticed.

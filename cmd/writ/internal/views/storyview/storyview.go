@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -26,6 +27,9 @@ func factsKey(vmid int) string { return fmt.Sprintf("f%d/", vmid) }
 func headKey(vmid int) string    { return "h" + strconv.Itoa(vmid) }
 func orderKey(n op.Nonce) string { return "o" + string(n) }
 func callKey(n op.Nonce) string  { return "g" + string(n) }
+
+// sealKey holds the time of the newest seal.
+const sealKey = "s"
 
 // A label is a name or a VMID, under which chapters are listed.
 type label string
@@ -79,26 +83,16 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 5 }
+func (View) Format() int { return 6 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
 
 // Apply implements [projections.Projection].
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) (err error) {
-	if call, isCall := audit.CallOf(&e.Recorded); isCall {
-		view.SetValue(callKey(call.Order), call)
-	}
-
-	f, found := audit.GuestFactOf(&e.Recorded, e.DecodeOp)
-	if mayFollowCall := f.Type != op.TypeStarted || f.Standing; found && e.Revision == 0 && mayFollowCall {
-		call, err := projections.Row[audit.GuestFact](ctx, view, callKey(f.Order))
-		if err != nil {
-			return err
-		} else if call.Order != "" {
-			f.JoinCall(call)
-			view.Delete(callKey(f.Order))
-		}
+	f, found, err := factOf(ctx, view, e)
+	if err != nil {
+		return err
 	}
 
 	var o order
@@ -132,6 +126,32 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		view.SetValue(headKey(f.VMID), h)
 	}
 	return err
+}
+
+// factOf returns the fact in an event, with what earlier events add to it.
+func factOf(ctx context.Context, view *projections.Changes, e projections.Event) (f audit.GuestFact, found bool, err error) {
+	if e.Stream == seal.Stream {
+		view.SetValue(sealKey, audit.TimeOf(&e.Recorded))
+	}
+	if call, isCall := audit.CallOf(&e.Recorded); isCall {
+		view.SetValue(callKey(call.Order), call)
+	}
+
+	f, found = audit.GuestFactOf(&e.Recorded, e.DecodeOp)
+	if mayFollowCall := f.Type != op.TypeStarted || f.Standing; found && e.Revision == 0 && mayFollowCall {
+		call, err := projections.Row[audit.GuestFact](ctx, view, callKey(f.Order))
+		if err != nil {
+			return f, false, err
+		} else if call.Order != "" {
+			f.JoinCall(call)
+			view.Delete(callKey(f.Order))
+		}
+	}
+
+	if f.IsAboutAll() {
+		f.SealedAt, err = projections.Row[time.Time](ctx, view, sealKey)
+	}
+	return f, found, err
 }
 
 // endsBefore reports whether a fact is the first one of the next guest. An op on a disk or backup is not.

@@ -1,0 +1,153 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
+)
+
+// This file applies [Rollbacks.MayHaveRun] to the answers about an order.
+
+// MayHaveRunDetail is the whole explanation, for answers that have only one text.
+const MayHaveRunDetail = "it " + MayHaveRunText + ". " + HowToCheck
+
+// Timeline returns when the order could run.
+func (in *Streams) Timeline() Timeline {
+	o := &in.Op
+	t := Timeline{
+		Nonce: o.Nonce, Announced: o.Launching != nil, HasEffect: o.State == op.StateSucceeded || o.State == op.StateFailed,
+	}
+	if o.Failed != nil {
+		t.FailedAt = o.Failed.At
+	}
+
+	doc, _ := in.document()
+	t.NotBefore, t.ExpiresAt = doc.NotBefore, doc.ExpiresAt
+
+	switch {
+	case o.Started != nil:
+		t.OrderedAt = o.Started.At
+		if o.Keyless() { // another call is another op
+			t.ClosedAt = t.FailedAt
+		}
+	case in.Request.Made != nil:
+		t.OrderedAt = in.Request.Made.At
+		if end := in.Request.End; end != nil {
+			t.ClosedAt = HeaderOf(end).At
+		}
+	case in.Call != nil && !in.Call.Needless:
+		t.OrderedAt, t.ExpiresAt = in.Call.At, in.Call.At.Add(client.CallTimeout)
+		if in.Call.Refused != nil {
+			t.ClosedAt = in.Call.Refused.At
+		}
+	}
+
+	if o.Voided != nil && !precedes(t.ClosedAt, o.Voided.At) {
+		t.ClosedAt = o.Voided.At
+	}
+	return t
+}
+
+// addRollbacks corrects the texts of an order that may have run. A person's reason stays.
+func (in *Streams) addRollbacks(s *Status) {
+	if len(in.Rollbacks) == 0 || !in.Rollbacks.MayHaveRun(in.Timeline()) {
+		return
+	}
+
+	s.MayHaveRun = true
+	if s.EndedBy == "" {
+		s.Why = "it " + MayHaveRunText
+	}
+
+	check := "It may have run after the backup. " + HowToCheck
+	if in.Op.State == op.StateVoided && s.Remedy != "" { // its void has left the guest protected
+		check += ". " + s.Remedy
+	}
+	s.Remedy = check
+}
+
+// addRollbacks is the same for the texts that are older than the status.
+func (r *Request) addRollbacks(s Status) {
+	if !s.MayHaveRun {
+		return
+	}
+
+	guestStays := r.Wait != nil && r.Wait.State != bin.StateGone // then Why is about the guest
+	if r.EndedBy == "" && !guestStays {
+		r.Why = MayHaveRunDetail
+	}
+}
+
+// mayChange reports whether the rollbacks may change a stored status. That lacks the times of the document, so this assumes the worst.
+func (all Rollbacks) mayChange(e Ended) bool {
+	s := e.Status
+	t := Timeline{Nonce: s.Nonce, OrderedAt: s.OrderedAt, ExpiresAt: s.EndedAt, HasEffect: s.Outcome == OutcomeSucceeded}
+	if s.Outcome == OutcomeFailed {
+		t.ExpiresAt = e.RepeatableUntil
+	}
+	return all.MayHaveRun(t)
+}
+
+// RestoredAt returns when people last accepted an older copy of the ledger; zero if they never did.
+func (d *Desk) RestoredAt() time.Time { return d.cfg.Rollbacks.LastAt() }
+
+// MayHaveRun is [Rollbacks.MayHaveRun] for a nonce, which need not be on record. The audience is that of the caller's file, or empty.
+func (d *Desk) MayHaveRun(ctx context.Context, n op.Nonce, audience string) (bool, error) {
+	if len(d.cfg.Rollbacks) == 0 {
+		return false, nil
+	}
+
+	in, err := Loader{Store: d.cfg.Store}.Load(ctx, n)
+	if err != nil {
+		return false, err
+	}
+	if index, ok := d.cfg.Requests.(Index); ok && in.Request.State == "" && in.Op.Started == nil {
+		in.Call, _ = index.Call(ctx, n) // while the index is being built, a call counts as an unknown id
+	}
+
+	t := in.Timeline()
+	t.Audience = audience
+	return d.cfg.Rollbacks.MayHaveRun(t), nil
+}
+
+// CorrectAnswer marks the engine's answer about an order that may have run.
+func (d *Desk) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audience string) job.Answer {
+	denies := a.Outcome == job.RefusedByGate || a.Outcome == job.Voided || a.Outcome == job.Failed
+	if !denies || n == "" {
+		return a
+	}
+
+	mayHaveRun, err := d.MayHaveRun(ctx, n, audience)
+	if err != nil { // then only the present audience rules it out
+		mayHaveRun = audience != d.cfg.Identity.Site.Audience()
+	}
+	if !mayHaveRun {
+		return a
+	}
+
+	a.MayHaveRun, a.Detail = true, "it can't run any more, but "+MayHaveRunDetail
+	return a
+}
+
+// correctRefusal adds to the refusal of a keep or decline that the order may have run.
+func (d *Desk) correctRefusal(ctx context.Context, n op.Nonce, err error) error {
+	no, isRefused := errors.AsType[*RefusedError](err)
+	if !isRefused {
+		return err
+	}
+	if mayHaveRun, _ := d.MayHaveRun(ctx, n, ""); !mayHaveRun {
+		return err
+	}
+
+	why := no.Why
+	if no.Reason == refusal.NotFound { // its text blames another operation, or a bypass
+		why = "the guest is gone"
+	}
+	return refused(no.Reason, no.Field, "%s. The order %s. %s", why, MayHaveRunText, HowToCheck)
+}
