@@ -19,6 +19,8 @@ const (
 	oldMachine
 	lostChanges
 	lostRecords
+	lostToken
+	unacceptedCopy
 	otherGateway
 	voidedByRestore
 	changedGuest
@@ -37,6 +39,8 @@ var excuses = map[excuse]struct{ page, heading, limit string }{
 	oldMachine:      {"incidents", "The machine is lost", "after a restore, the old machine must stay off"},
 	lostChanges:     {"limitations", "Lost replies and old copies", "a rollback loses the gateway's changes that a database has sealed"},
 	lostRecords:     {"limitations", "Lost replies and old copies", "an older ledger lacks the later requests, outcomes and leftovers"},
+	lostToken:       {"limitations", "Lost replies and old copies", "only its token reveals an unknown id, or an order voided in an old copy"},
+	unacceptedCopy:  {"robustness", "Laws", "an old copy only doubts its record once people have accepted it"},
 	otherGateway:    {"audit", "A guest's story", "a story lacks the changes that passed another instance"},
 	voidedByRestore: {"incidents", "The machine is lost", "a restore voids all orders, and strands the guests that wait"},
 	changedGuest:    {"requests", "States", "a guest that changes while it waits is stranded or kept"},

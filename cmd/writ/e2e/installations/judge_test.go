@@ -45,6 +45,9 @@ type knowledge struct {
 	calls     []sentCall
 	seenWaits map[string]seenWait // by nonce
 
+	seenOrders  map[string]*seenOrder // by nonce
+	acceptances []acceptance
+
 	// What writ said at the last look.
 	lookedAt    time.Time
 	predictedAt time.Time // when it last listed the recycle bin
@@ -70,7 +73,7 @@ type (
 	entry struct{ Kind, Subject, Level, Text, Remedy string }
 	// A row is a request, or a guest in the recycle bin.
 	row struct {
-		Nonce, Class, State, Role, Missing, Why string
+		Nonce, Class, State, Role, Missing, Why, Detail string
 
 		KeptAt      time.Time `json:"kept_at"`
 		RequestedBy string    `json:"requested_by"`
@@ -103,6 +106,7 @@ type guest struct {
 	keptAt        time.Time
 	declinedAt    time.Time // when people said no to the tool's removal, outside the recycle bin
 	goneAt        time.Time
+	destroyedBy   string    // the credential of that task
 	protectedAt   time.Time // when the host last showed it protected
 	markedAt      time.Time // when the host last got its marks of the recycle bin; zero after their removal
 	snapshots     []*guestSnapshot
@@ -336,7 +340,7 @@ func (w *world) judgeEffect(g *guest, e cluster.Effect) {
 	case e.Kind == cluster.GuestKept:
 		g.markedAt = time.Time{}
 	case e.Kind == cluster.GuestDestroyed:
-		g.goneAt = e.At
+		g.goneAt, g.destroyedBy = e.At, e.Auth
 		w.result.Destroys++
 		w.say("The host has destroyed %s at %s.", g, e.At.Format(time.TimeOnly))
 		w.judgeDestroy(g)
@@ -357,6 +361,7 @@ func (w *world) readBin() {
 		g.row = nil
 		if i := slices.IndexFunc(w.status.Bin, func(r row) bool { return r.isAbout(g) }); i >= 0 {
 			g.row = &w.status.Bin[i]
+			w.sawOrder(g, g.row.Nonce)
 		}
 		switch {
 		case g.state() == before:

@@ -62,6 +62,7 @@ func (w *world) ledgerReplaced() {
 // oldCopyAccepted notes that people go on with an older ledger. Every no stays.
 func (w *world) oldCopyAccepted() {
 	w.mayHalt = false
+	w.acceptances = append(w.acceptances, acceptance{time.Now(), w.Sim.UserConfig()})
 	if w.hasToken && !w.policy.HasPerson(ben, time.Now()) && strings.Contains(w.execute(alice, "token ls").text, "bens-script") {
 		w.breach("law 1, removed person", "writ token ls lists the token of ben again")
 	}

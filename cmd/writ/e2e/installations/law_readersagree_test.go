@@ -18,17 +18,18 @@ import (
 
 // An orderStatus is what a reader says about an order.
 type orderStatus struct {
-	Nonce, Phase, Outcome, Guest, Why, Remedy string
+	Nonce, Phase, Outcome, Effect, Guest, Why, Remedy string
 
 	WaitsFor     string    `json:"waits_for"`
 	WillRun      bool      `json:"will_run"`
+	MayHaveRun   bool      `json:"may_have_run"`
 	RunsAt       time.Time `json:"runs_at"`
 	EndedAt      time.Time `json:"ended_at"`
 	WaitingSince time.Time `json:"waiting_since"`
 }
 
 func (s orderStatus) String() string {
-	return fmt.Sprintf("{%s %s%s, will run: %t, guest: %s}", s.Phase, s.WaitsFor, s.Outcome, s.WillRun, s.Guest)
+	return fmt.Sprintf("{%s %s%s, will run: %t, may have run: %t, guest: %s}", s.Phase, s.WaitsFor, s.Outcome, s.WillRun, s.MayHaveRun, s.Guest)
 }
 
 func (s orderStatus) isOver() bool { return s.Phase == "ended" || s.Phase == "stranded" }
@@ -223,6 +224,9 @@ func (s orderStatus) fitsReport(outcome string, notes []string) bool {
 	}[word]
 	if !hasRun {
 		allowed = []string{"", "no-effect"}
+	}
+	if s.MayHaveRun {
+		allowed = []string{"", "unknown", "not-ended"}
 	}
 	stillWaits := s.Outcome == "" && slices.Contains([]string{"waiting", "due", "stranded"}, s.Guest)
 	contradicts := func(note string) bool {

@@ -121,6 +121,7 @@ func (w *world) approveAs(person string, r row, g *guest) answer {
 		}
 		return a
 	}
+	w.sawOrder(g, r.Nonce)
 	atOnce := strings.Contains(a.text, "NO RECYCLE BIN")
 	g.approvals = append(g.approvals, approval{w.keys[person], at, atOnce, a.text})
 	if atOnce {

@@ -233,6 +233,7 @@ func (w *world) play(steps []step) {
 	w.judgeAnswers()
 	w.judgeStories()
 	w.judgeAudit()
+	w.judgeDenials()
 }
 
 func (w *world) wait(d *dice) bool {

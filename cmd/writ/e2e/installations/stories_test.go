@@ -12,9 +12,9 @@ import (
 
 type (
 	story struct {
-		Fate, Headline string
-		Names, Doubts  []string
-		Entries        []storyEntry
+		Fate, Headline        string
+		Names, Orders, Doubts []string
+		Entries               []storyEntry
 	}
 	storyEntry struct {
 		At             time.Time

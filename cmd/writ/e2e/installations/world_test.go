@@ -72,6 +72,7 @@ type message struct {
 
 func newWorld(t *testing.T, instances int) *world {
 	w := &world{hooked: map[string]orderStatus{}}
+	w.seenOrders = map[string]*seenOrder{}
 	w.removalsBy, w.result.Excuses, w.result.Worked = map[string]int{}, map[excuse]bool{}, map[string]bool{}
 	t.Cleanup(func() {
 		if t.Failed() {

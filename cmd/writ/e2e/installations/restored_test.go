@@ -1,0 +1,139 @@
+package installations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/domain/clocktest"
+)
+
+// These tests restore the ledger in situations that random histories lack, such as with signed files.
+
+func (w *world) signDestroy(g *guest) *seenOrder {
+	file := w.newFile("writ")
+	if a := w.sign(alice, file, g.flag()); !a.ok() {
+		w.T.Fatal(a.text)
+	}
+	_, writ, err := writfile.ReadWrit(file)
+	w.must(err)
+
+	g.ordered()
+	g.approvals = append(g.approvals, approval{key: w.keys[alice], at: time.Now(), atOnce: true})
+	o := w.sawOrder(g, string(writ.Nonce()))
+	o.file = file
+	return o
+}
+
+// wantOutput runs a command, and checks its exit code and a part of its output.
+func (w *world) wantOutput(code int, part, command string, args ...string) {
+	w.T.Helper()
+	if a := w.execute(alice, command, args...); a.code != code || !strings.Contains(strings.Join(strings.Fields(a.text), " "), part) {
+		w.T.Errorf("writ %s %v: got exit code %d, want %d and %q:\n%s", command, args, a.code, code, part, a.text)
+	}
+}
+
+func (w *world) wantNoBreach() {
+	w.T.Helper()
+	if len(w.result.Breaches) > 0 {
+		w.T.Errorf("got the breaches %v", w.result.Breaches)
+	}
+}
+
+func TestRestoreDeniesNoSignedFile(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.setUndo(0)
+		w.pass(time.Minute)
+		done, failed, unseen := w.signDestroy(w.guests[0]), w.signDestroy(w.guests[1]), w.signDestroy(w.guests[2])
+		idle, voided := w.signDestroy(w.guests[3]), w.signDestroy(w.guests[3])
+
+		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, VMID: failed.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file"})
+		w.must(err)
+		w.run(alice, "submit", failed.file)
+		w.mustRun("submit", done.file)
+		w.mustRun("void --reason unwanted", voided.file)
+		w.wantOutput(console.ExitRefused, "failed without effect", "applied", failed.file)
+		w.backUp(nil)
+
+		w.mustRun("submit", failed.file)
+		w.mustRun("submit", unseen.file)
+		w.pass(settling)
+		beforeRestore := time.Now().Format(time.RFC3339)
+		w.restore(nil)
+		if !strings.Contains(w.lastAnswer.text, "docs/subscribers.md") {
+			w.T.Errorf("the restore doesn't mention subscribers:\n%s", w.lastAnswer.text)
+		}
+		w.pass(3 * time.Minute)
+
+		w.wantOutput(console.ExitOK, "took effect", "applied", done.file)
+		w.wantOutput(console.ExitRefused, "was voided", "applied", voided.file)
+		w.wantOutput(console.ExitHostFailed, "may have run", "applied", unseen.nonce)
+		w.wantOutput(console.ExitHostFailed, "may have run", "applied", idle.file)
+		w.wantOutput(console.ExitRefused, "writ was restored", "applied", idle.nonce)
+		w.wantOutput(console.ExitRefused, "may have run", "submit", unseen.file)
+		w.wantOutput(console.ExitOK, "may have run", "void --reason unwanted", idle.file)
+		w.wantOutput(console.ExitRefused, "no attempt", "applied", w.signDestroy(w.guests[3]).file)
+		w.wantOutput(console.ExitOK, "failed, may have run", "ops ls --all")
+		w.wantOutput(console.ExitOK, "may have run", "audit why", failed.nonce[:8])
+		w.wantOutput(console.ExitHostFailed, "may have run", "applied --as-of", time.Now().Format(time.RFC3339), failed.nonce)
+		w.wantOutput(console.ExitRefused, "not applied", "applied --as-of", beforeRestore, failed.nonce)
+
+		w.wantLostDestroys(failed.guest, unseen.guest)
+		w.judgeDenials()
+		w.wantNoBreach()
+	})
+}
+
+// wantLostDestroys checks that the record names exactly these guests as destroyed by lost attempts, and raises no alarm about them.
+func (w *world) wantLostDestroys(guests ...*guest) {
+	const lost = "was destroyed by an attempt that this ledger has lost"
+	var got, want []string
+	for _, g := range guests {
+		want = append(want, fmt.Sprint(g.VMID))
+		w.wantOutput(console.ExitOK, lost, "audit why", fmt.Sprint(g.VMID))
+	}
+
+	for _, row := range w.reportRows() {
+		if row["kind"] == "rollback" && strings.Contains(row["evidence"], lost) {
+			got = append(got, row["vmid"])
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		w.T.Errorf("the report has lost destroys of %v, want %v", got, want)
+	}
+
+	namesDestroy := func(text string) bool { return strings.Contains(text, lost) || strings.Contains(text, "outside writ") }
+	if w.lists("bypassed") || w.notified(w.replacedAt, namesDestroy) {
+		w.T.Errorf("got an alarm or a notice: %v", w.status.Attention)
+	}
+}
+
+func TestRestoreLeavesNoDoubtAboutGuestThatWasNotDue(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.setUndo(2 * time.Hour)
+		w.request(new(dice))
+		w.approve(new(dice))
+		w.pass(settling)
+		nonce := w.guests[0].row.Nonce
+
+		w.backUp(nil)
+		w.restore(nil)
+		clocktest.Pass(time.Minute)
+
+		w.wantOutput(console.ExitRefused, "not applied", "applied", nonce)
+		w.wantOutput(console.ExitRefused, "stranded", "status", nonce)
+		for _, command := range []string{"status " + nonce, "audit why " + w.guests[0].Name, "keep " + w.guests[0].flag()} {
+			if text := w.execute(alice, command).text; strings.Contains(text, "may have run") {
+				w.T.Errorf("writ %s: %s", command, text)
+			}
+		}
+		if rows := w.reportRows(); len(rows) != 1 {
+			w.T.Errorf("want only the report's heading, got %v", rows)
+		}
+	})
+}
