@@ -15,6 +15,8 @@ import (
 type ledger struct {
 	store eventstore.Store
 	now   func() time.Time
+
+	restoredAt time.Time // see Config
 }
 
 // cursor returns the cursor after a position; 0 is the start.

@@ -48,6 +48,9 @@ type Config struct {
 	MaxReads int
 	// MaxReadsSetting is the name under which that error tells operators to raise the limit.
 	MaxReadsSetting string
+	// RestoredAt is when people last accepted an older copy of the ledger. Unless it is zero, a subscription from beyond the end of $all
+	// or of a stream of links gets INVALID_ARGUMENT.
+	RestoredAt time.Time
 }
 
 const (
@@ -104,7 +107,7 @@ func New(cfg Config) (*Server, error) {
 	s.grpc = grpc.NewServer(append(options, cfg.Options...)...)
 
 	view := newLinkView(cfg.Store)
-	service := &streamsService{ledger: &ledger{store: view, now: cfg.Clock}, view: view, stopping: stopping}
+	service := &streamsService{ledger: &ledger{store: view, now: cfg.Clock, restoredAt: cfg.RestoredAt}, view: view, stopping: stopping}
 	service.reads = newReadLimit(cfg)
 	if len(cfg.Options) == 0 { // an interceptor couldn't read a shared message
 		service.encoded = new(encodedEvents)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/EventStore/EventStore-Client-Go/v4/protos/streams"
 	"github.com/google/uuid"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -94,12 +95,15 @@ func confirm(out streams.Streams_ReadServer) error {
 // begin determines where the subscription starts.
 func (v *subscription) begin(ctx context.Context) error {
 	l := v.service.ledger
+	isRestored := !l.restoredAt.IsZero()
 	if v.all {
 		end, err := l.store.Newest(ctx)
 		v.at = eventstore.Position(v.from.number)
 		switch {
 		case v.from.at == atEnd:
 			v.at = end
+		case err == nil && v.at > end && isRestored:
+			return v.lostCheckpoint()
 		case v.at > end:
 			// Send no checkpoint here: a client that resumed from it would miss the events before it.
 			v.checkpoint = v.at
@@ -118,7 +122,18 @@ func (v *subscription) begin(ctx context.Context) error {
 	case v.from.at == atNumber:
 		v.next = v.from.number + 1
 	}
+
+	if isRestored && isLinkStream(v.stream) && v.next > uint64(state.last+1) {
+		return v.lostCheckpoint()
+	}
 	return nil
+}
+
+// lostCheckpoint refuses a start beyond the end of a restored ledger. The subscriber would silently miss the events up to there.
+func (v *subscription) lostCheckpoint() error {
+	return fail(codes.InvalidArgument, "the checkpoint %d is beyond the end, and the ledger was restored at %s: "+
+		"resume at the newest HistoryForked, or start again and skip the ids that you know; see After a restore in docs/subscribers.md",
+		v.from.number, v.service.ledger.restoredAt.UTC().Format(time.RFC3339))
 }
 
 // catchUp sends the events of a stream that are already in the store.

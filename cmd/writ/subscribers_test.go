@@ -228,17 +228,24 @@ func writeEvents(t *testing.T, url string, streams ...string) (lines []string) {
 	return lines
 }
 
-// destroyOutside appends a destroy outside writ, and returns its event's line.
-func destroyOutside(t *testing.T, url string) string {
+// writeEvent appends an event, and returns its line.
+func writeEvent(t *testing.T, url, stream, eventType string, event any) string {
 	t.Helper()
-	data, err := op.Marshal(outside.Destroyed{
-		Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Name: "db-2", User: "root@pam", UPID: "UPID:pve1",
+	data, err := op.Marshal(event)
+	must(t, err)
+
+	done, err := esdbClient(t, url).AppendToStream(t.Context(), stream, esdb.AppendToStreamOptions{},
+		esdb.EventData{EventID: uuid.New(), EventType: eventType, ContentType: esdb.ContentTypeJson, Data: data})
+	must(t, err)
+	return fmt.Sprintf("event %d %s@%d %s", done.CommitPosition, stream, done.NextExpectedVersion, eventType)
+}
+
+// destroyOutside appends an expected destroy without an op, and returns its event's line.
+func destroyOutside(t *testing.T, url, user string) string {
+	t.Helper()
+	return writeEvent(t, url, outside.Stream, outside.TypeDestroyed, outside.Destroyed{
+		Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Name: "db-2", User: user, UPID: "UPID:pve1", Expected: true,
 	})
-	must(t, err)
-	done, err := esdbClient(t, url).AppendToStream(t.Context(), outside.Stream, esdb.AppendToStreamOptions{ExpectedRevision: esdb.NoStream{}},
-		esdb.EventData{EventID: uuid.New(), EventType: outside.TypeDestroyed, ContentType: esdb.ContentTypeJson, Data: data})
-	must(t, err)
-	return fmt.Sprintf("event %d outside@0 %s", done.CommitPosition, outside.TypeDestroyed)
 }
 
 // The examples of docs/subscribers.md deliver the filtered events, and resume after a restart of
@@ -268,7 +275,12 @@ func TestWithSubscribersResume(t *testing.T) {
 			_, interrupt = startEventstore(t, "--store", store, "--writable", "--listen", address)
 			s.wants("caught up")
 			s.wants(writeEvents(t, ready.URL, "op-4")...)
-			s.wants(destroyOutside(t, ready.URL), "  db-2 (105) was destroyed outside writ by root@pam, without approval")
+			s.wants(destroyOutside(t, ready.URL, "root@pam"), "  db-2 (105) was destroyed outside writ by root@pam, without approval")
+
+			s.wants(writeEvent(t, ready.URL, op.LedgerStream, op.TypeRollbackAccepted, op.RollbackAccepted{}),
+				"  the ledger was restored: open orders are void, and the successes that you have seen stay true")
+			s.wants(destroyOutside(t, ready.URL, "writ@pve!"+op.Nonce("ab").TokenPrefix()+"1"),
+				"  db-2 (105) was destroyed "+outside.ByLostAttempt)
 			s.end()
 			if !strings.Contains(s.log.String(), "dropped: ") {
 				t.Errorf("it did not tell that it was dropped:\n%s", s.log.String())

@@ -5,15 +5,20 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 )
 
+// attemptToken matches the credentials with which writ sends its own calls.
+var attemptToken = regexp.MustCompile(`!w-[0-9a-f]{40}-\d+$`)
+
 // describeDestroy says which guest was destroyed, at whose request and with whose approval. It returns "" for any other event.
 func describeDestroy(ctx context.Context, client *esdb.Client, e *esdb.RecordedEvent) (string, error) {
 	var data struct {
 		Class, Name, User, UPID, Failed string
+		Expected                        bool
 		Target                          struct{ Guest *struct{ VMID int } }
 	}
 	if json.Unmarshal(e.Data, &data) != nil || data.Target.Guest == nil {
@@ -26,6 +31,9 @@ func describeDestroy(ctx context.Context, client *esdb.Client, e *esdb.RecordedE
 		fate := "was destroyed"
 		if data.UPID == "" || data.Failed != "" { // it is missing without a task, or the task has failed
 			fate = "may have been destroyed"
+		}
+		if data.Expected && attemptToken.MatchString(data.User) {
+			return fmt.Sprintf("%s (%d) %s by an attempt that this ledger has lost", cmp.Or(data.Name, "a guest"), vmid, fate), nil
 		}
 		return fmt.Sprintf("%s (%d) %s outside writ by %s, without approval",
 			cmp.Or(data.Name, "a guest"), vmid, fate, cmp.Or(data.User, "an unknown user")), nil

@@ -11,7 +11,8 @@
 //
 // Each event is delivered at least once: the checkpoint is stored after the
 // event was handled, so an event whose handling was cut off comes again. After
-// a restore of the ledger, all events may come again.
+// a restore of the ledger, all events may come again. A program that acts on
+// events must skip the ids that it knows, because VMIDs are reused.
 package main
 
 import (
@@ -34,7 +35,7 @@ const (
 )
 
 func main() {
-	prefix := flag.String("prefix", "op-,outside", "only events of streams whose names begin with one of these")
+	prefix := flag.String("prefix", "op-,outside,ledger", "only events of streams whose names begin with one of these")
 	request := flag.String("request", "", "instead, only the events of the request with this nonce")
 	file := flag.String("checkpoint", "", "file that keeps how far this subscriber has come (required)")
 	flag.Parse()
@@ -162,6 +163,10 @@ func subscribe(
 // again.
 func handle(ctx context.Context, client *esdb.Client, e *esdb.RecordedEvent) error {
 	fmt.Printf("event %d %s@%d %s\n", e.Position.Commit, e.StreamID, e.EventNumber, e.EventType)
+	if e.EventType == rollbackAccepted {
+		fmt.Println("  the ledger was restored: open orders are void, and the successes that you have seen stay true")
+	}
+
 	destroyed, err := describeDestroy(ctx, client, e)
 	if destroyed != "" {
 		_, err = fmt.Println("  " + destroyed)

@@ -10,6 +10,9 @@ import (
 // wholeNonce rejects the shortened nonces of lists and messages, which would match no event.
 var wholeNonce = regexp.MustCompile(`^[0-9a-f]{32,}$`)
 
+// rollbackAccepted is the event of a restore. It concerns every request.
+const rollbackAccepted = "RollbackAccepted"
+
 // A selection says which events the subscriber handles.
 type selection struct {
 	filter *esdb.SubscriptionFilter       // applied by the server
@@ -30,7 +33,8 @@ func eventsOfRequest(nonce string) selection {
 		filter: esdb.ExcludeSystemEventsFilter(),
 		has: func(e *esdb.RecordedEvent) bool {
 			data, metadata := members(e.Data), members(e.UserMetadata)
-			return data["nonce"] == nonce || data["request"] == nonce || metadata["$correlationId"] == nonce
+			isOwn := data["nonce"] == nonce || data["request"] == nonce || metadata["$correlationId"] == nonce
+			return isOwn || e.EventType == rollbackAccepted
 		},
 	}
 }

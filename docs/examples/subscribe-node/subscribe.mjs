@@ -3,7 +3,7 @@
 // after the subscription was dropped.
 //
 //   SUBSCRIBE_TO='kurrentdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' \
-//     node subscribe.mjs ops.checkpoint [op-,outside]
+//     node subscribe.mjs ops.checkpoint [op-,outside,ledger]
 //
 // With --request NONCE it follows one request instead, from the click to the end.
 //
@@ -12,7 +12,8 @@
 //
 // Each event is delivered at least once: the checkpoint is stored after the
 // event was handled, so an event whose handling was cut off comes again. After
-// a restore of the ledger, all events may come again.
+// a restore of the ledger, all events may come again. A program that acts on
+// events must skip the ids that it knows, because VMIDs are reused.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -22,7 +23,7 @@ const minPause = 500; // milliseconds before the first try to subscribe again
 const maxPause = 30_000;
 
 const { values, positionals } = parseArgs({ options: { request: { type: "string" } }, allowPositionals: true });
-const [file, prefixes = "op-,outside"] = positionals;
+const [file, prefixes = "op-,outside,ledger"] = positionals;
 const nonce = values.request;
 if (!file) {
   console.error("usage: node subscribe.mjs [--request NONCE] CHECKPOINT-FILE [STREAM-PREFIX,...]");
@@ -40,8 +41,8 @@ function filter() {
   return nonce ? excludeSystemEvents() : streamNameFilter({ prefixes: prefixes.split(",") });
 }
 
-function wanted({ data, metadata }) {
-  return !nonce || [data?.nonce, data?.request, metadata?.$correlationId].includes(nonce);
+function wanted({ type, data, metadata }) {
+  return !nonce || type === "RollbackAccepted" || [data?.nonce, data?.request, metadata?.$correlationId].includes(nonce);
 }
 
 const stop = new AbortController();
@@ -126,6 +127,10 @@ function store({ position: { commit, prepare }, id }) {
 // again.
 async function handle(event, position) {
   console.log(`event ${position.commit} ${event.streamId}@${event.revision} ${event.type}`);
+  if (event.type === "RollbackAccepted") {
+    console.log("  the ledger was restored: open orders are void, and the successes that you have seen stay true");
+  }
+
   const destroyed = await describeDestroy(event);
   if (destroyed) console.log(`  ${destroyed}`);
 }
@@ -136,6 +141,8 @@ async function describeDestroy({ type, data, streamId, revision }) {
   if (vmid && type === "DestroyedOutside") {
     // It may be missing without a task, or the task may have failed.
     const fate = data.upid && !data.failed ? "was destroyed" : "may have been destroyed";
+    const byWrit = data.expected && /!w-[0-9a-f]{40}-\d+$/.test(data.user);
+    if (byWrit) return `${data.name || "a guest"} (${vmid}) ${fate} by an attempt that this ledger has lost`;
     return `${data.name || "a guest"} (${vmid}) ${fate} outside writ by ${data.user || "an unknown user"}, without approval`;
   }
   if (type !== "OpSucceeded" || data.class !== "guest-destroy") return;

@@ -22,7 +22,7 @@ func (p eventsPart) start(_ context.Context, w *workers) error {
 	}
 
 	conf := esdbserver.Config{
-		Store: s.subscribed, Log: s.opts.Log,
+		Store: s.subscribed, Log: s.opts.Log, RestoredAt: s.rollbacks.LastAt(),
 		MaxReads: max(usualEventReads, s.opts.Config.Limits.Subscribers), MaxReadsSetting: "limits.subscribers",
 	}
 	var err error
