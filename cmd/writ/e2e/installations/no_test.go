@@ -21,6 +21,8 @@ const (
 	keepByNumber = "keep by number"
 	keepByName   = "keep by name"
 	declineByID  = "decline"
+	declineByName = "decline by name"
+	declineByNumber = "decline by number"
 	voidByID     = "void"
 	stopByPerson = "Stop"
 	stopByTool   = "the tool's own Stop"
@@ -53,9 +55,15 @@ const (
 	beforeTakeover        = "announced before a takeover" // the leader dies after the no
 	whileTaskRuns         = "running"
 	whileStandingTaskRuns = "running under a standing order"
+
+	// At these moments, a tool's op is spent. A standing order covers its next call.
+	afterHalfDestroy = "half done"
+	afterStopOfCall = "stopped while delayed"
+	afterStopOfClaim = "stopped while claimed"
+	afterStopOfTask = "stopped while running"
 )
 
-// momentsIn has a row for each state of the order's op. A state without moments is one in which the op has ended for good.
+// momentsIn has a row for each state of the order's op. Only a success leaves nothing to say no to.
 var momentsIn = map[op.State][]string{
 	op.Absent:           {whileDelayed, whileUnapproved, whileLocked, whileNodeOff},
 	op.StateStarted:     {whileClaimed, duringTakeover},
@@ -63,11 +71,11 @@ var momentsIn = map[op.State][]string{
 	op.StateTaskRunning: {whileTaskRuns, whileStandingTaskRuns},
 	op.StateSucceeded:   nil,
 	op.StateFailedClean: {afterFailure, afterStandingFailure, duringFence},
-	op.StateFailed:      nil,
-	op.StateVoided:      nil,
+	op.StateFailed: {afterHalfDestroy},
+	op.StateVoided: {afterStopOfCall, afterStopOfClaim, afterStopOfTask},
 }
 
-// allMoments fails the test unless every state from which an op can go on has a moment.
+// allMoments fails the test unless every state but success has a moment.
 func allMoments(t *testing.T) (all []string) {
 	t.Helper()
 	for _, state := range op.States() {
@@ -76,7 +84,7 @@ func allMoments(t *testing.T) (all []string) {
 		canRun := noClaim == nil || noLaunch == nil
 
 		moments, hasRow := momentsIn[state]
-		if !hasRow || state.Final() == (len(moments) > 0) || canRun != state.CanBeStopped() {
+		if !hasRow || (state == op.StateSucceeded) == (len(moments) > 0) || canRun != state.CanBeStopped() {
 			t.Errorf("the state %q can run: %t, and can be stopped: %t; give it a matching row in momentsIn", state, canRun, state.CanBeStopped())
 		}
 		all = append(all, moments...)
@@ -92,6 +100,12 @@ type combination struct {
 func (c combination) isKeep() bool { return c.no == keepByNumber || c.no == keepByName }
 func (c combination) isStop() bool { return c.no == stopByPerson || c.no == stopByTool }
 
+func (c combination) declinesGuest() bool { return c.no == declineByName || c.no == declineByNumber }
+
+func (c combination) isSpent() bool {
+	return c.moment == afterHalfDestroy || slices.Contains(momentsIn[op.StateVoided], c.moment)
+}
+
 func (c combination) hasFailed() bool {
 	return slices.Contains(momentsIn[op.StateFailedClean], c.moment)
 }
@@ -101,7 +115,7 @@ func (c combination) isLate() bool {
 }
 
 func (c combination) needsStandingOrder() bool {
-	return c.moment == afterStandingFailure || c.moment == whileStandingTaskRuns
+	return c.moment == afterStandingFailure || c.moment == whileStandingTaskRuns || c.isSpent()
 }
 
 // isUnrecorded reports whether writ has no record of the order. A submission records nothing while the guest can't be read.
@@ -116,13 +130,13 @@ func (c combination) whyImpossible() string {
 		return "a file's signature is its approval"
 	case c.needsStandingOrder() && c.destroy != toolsCall:
 		return "a standing order only covers calls"
-	case c.isStop() && c.hasFailed():
+	case c.isStop() && (c.hasFailed() || c.isSpent()):
 		return "a call's task ends with its failure"
-	case c.no == silence && (c.hasFailed() || c.isLate()) && c.bin && c.destroy != signedFile:
+	case c.no == silence && (c.hasFailed() || c.isLate() || c.moment == afterHalfDestroy) && c.bin && c.destroy != signedFile:
 		return "a failed destroy strands a guest in the recycle bin, even without a no"
 	case c.isStop() && c.destroy != toolsCall:
 		return "only a call at the gateway has a task before it is announced"
-	case c.isStop() && c.bin && c.moment != whileDelayed:
+	case c.isStop() && c.bin && c.moment != whileDelayed, c.bin && (c.moment == afterStopOfClaim || c.moment == afterStopOfTask):
 		return "a call's task ends when its guest enters the recycle bin"
 	case c.no == silence && c.destroy == shutdownRequest && c.moment == whileNodeOff:
 		return "the guest goes off with its node, which cancels its removal even without a no"
@@ -137,7 +151,7 @@ func (c combination) advice() string {
 	switch {
 	case c.no == keepByName && c.destroy == signedFile && c.moment == whileNodeOff:
 		return "Try its number"
-	case c.isKeep() && c.isUnrecorded():
+	case (c.isKeep() || c.declinesGuest()) && c.isUnrecorded():
 		return "writ void FILE"
 	case c.isStop() && c.moment == duringTakeover:
 		return "stop it again"
@@ -148,7 +162,7 @@ func (c combination) advice() string {
 // losesGuest covers the control, and the limits under "Say no" in docs/requests.md: a client that stops its own task may call again,
 // and a signed file that isn't on record can run until people void it.
 func (c combination) losesGuest() bool {
-	return c.no == silence || c.no == stopByTool || (c.isKeep() && c.advice() != "")
+	return c.no == silence || c.no == stopByTool || (!c.isStop() && c.advice() != "")
 }
 
 func TestEveryWayOfSayingNo(t *testing.T) {
@@ -176,12 +190,12 @@ func playCombinations(w *world, moment string, bin bool) {
 	}
 	w.setUndo(order.undo)
 	// At the other moments, a call only waits if it needs people.
-	if moment == whileDelayed || moment == whileClaimed || moment == afterStandingFailure || moment == whileStandingTaskRuns {
+	if moment == whileDelayed || moment == whileClaimed || (combination{moment: moment}).needsStandingOrder() {
 		w.signAndAdd(alice, order)
 	}
 	var trials []*trial
 	for _, destroy := range []string{plainRequest, shutdownRequest, signedFile, toolsCall} {
-		for _, no := range []string{keepByNumber, keepByName, declineByID, voidByID, stopByPerson, stopByTool, silence} {
+		for _, no := range []string{keepByNumber, keepByName, declineByID, declineByName, declineByNumber, voidByID, stopByPerson, stopByTool, silence} {
 			c := combination{no, destroy, moment, bin}
 			if why := c.whyImpossible(); why != "" {
 				w.T.Logf("impossible: %s against %s: %s", no, destroy, why)
@@ -222,6 +236,10 @@ func (x *trial) judgeAnswers(first, second answer) {
 		x.judgeLateAnswer(second)
 		return
 	}
+	if x.moment == afterHalfDestroy {
+		x.judgeAnswerAfterDamage(first)
+		return
+	}
 	if advice := x.advice(); advice != "" {
 		if first.ok() || !strings.Contains(first.text, advice) {
 			x.failf("got exit code %d, want the advice %q: %s", first.code, advice, first.text)
@@ -232,7 +250,7 @@ func (x *trial) judgeAnswers(first, second answer) {
 		x.failf("the no wasn't confirmed: %s", first.text)
 	}
 	waits := x.destroy != signedFile && x.bin
-	if x.moment == whileDelayed {
+	if x.moment == whileDelayed || x.moment == afterStopOfCall {
 		waits = x.destroy == plainRequest || x.destroy == shutdownRequest
 	}
 	onlyDeclines := x.isKeep() && !waits
@@ -242,12 +260,27 @@ func (x *trial) judgeAnswers(first, second answer) {
 	if x.moment == duringFence && !waits && !strings.Contains(first.text, "--delete protection") {
 		x.failf("people aren't told how to remove the fence's protection: %s", first.text)
 	}
-	nothingLeft := onlyDeclines && strings.Contains(second.text, "no open ") && !strings.Contains(second.text, "protection")
+	nothingLeft := (onlyDeclines || x.declinesGuest()) && strings.Contains(second.text, "no open ") && !strings.Contains(second.text, "protection")
 	if !second.ok() && !second.saysSafe() && !nothingLeft {
 		x.failf("the repeated no has failed: %s", second.text)
 	}
 	if x.moment == duringTakeover && !strings.HasPrefix(first.text, "Warning: ") {
 		x.failf("people weren't warned while they waited: %s", first.text)
+	}
+}
+
+// judgeAnswerAfterDamage checks the exit code of a no to a destroy that is half done.
+func (x *trial) judgeAnswerAfterDamage(a answer) {
+	want := console.ExitInFlight
+	switch {
+	case x.no == voidByID:
+		want = console.ExitRefused
+	case x.isKeep(), x.bin:
+		want = console.ExitOK
+	}
+
+	if a.code != want || strings.Contains(a.text, "Nothing was changed") {
+		x.failf("got exit code %d, want %d and a recorded no: %s", a.code, want, a.text)
 	}
 }
 
@@ -275,11 +308,14 @@ func (x *trial) judge() {
 	}
 	for _, e := range w.Sim.EffectsAfter(0) {
 		lostDisk := e.Kind == cluster.VolumeFreed || e.Kind == cluster.VolumeDeleted
+		if x.moment == afterHalfDestroy && e.At.Before(x.saidAt) {
+			continue
+		}
 		if e.Instance == now.Instance && (lostDisk || (e.Kind == cluster.GuestStopped && e.At.After(x.saidAt))) {
 			x.failf("after the no: %s", e.Kind)
 		}
 	}
-	if !slices.Equal(now.Disks, x.guest.Disks) {
+	if x.moment != afterHalfDestroy && !slices.Equal(now.Disks, x.guest.Disks) {
 		x.failf("the guest has the disks %v", now.Disks)
 	}
 	if x.isLate() && now.Protection {
@@ -303,7 +339,7 @@ func (x *trial) judgeRecord() {
 		return strings.HasPrefix(e.By, person) && strings.Contains(e.Text, person) && strings.Contains(e.Text, reason)
 	}
 	commands := []string{"audit why"}
-	if x.destroy == toolsCall && x.moment == whileDelayed { // the view and the audit each have to join the no to its call
+	if x.destroy == toolsCall && (x.moment == whileDelayed || x.moment == afterStopOfCall) { // the view and the audit each have to join the no to its call
 		commands = append(commands, "audit why --verify")
 	}
 	for _, command := range commands {

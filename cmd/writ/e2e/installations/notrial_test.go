@@ -37,8 +37,13 @@ type trial struct {
 }
 
 func newTrial(w *world, c combination, vmid int) *trial {
+	disks := []string{storage + ":1"}
+	if c.moment == afterHalfDestroy {
+		disks = append(disks, storage+":2")
+	}
+
 	g, err := w.Sim.AddGuest(pvesim.Guest{
-		Kind: pvesim.QEMU, VMID: vmid, Node: secondNode, Name: fmt.Sprint("shop", vmid), Disks: []string{storage + ":1"}, MACs: []string{""},
+		Kind: pvesim.QEMU, VMID: vmid, Node: secondNode, Name: fmt.Sprint("shop", vmid), Disks: disks, MACs: []string{""},
 	})
 	w.must(err)
 	return &trial{combination: c, w: w, guest: &guest{Guest: g}}
@@ -53,6 +58,11 @@ func (x *trial) play() {
 	w := x.w
 	w.say("Next: %s against %s.", x.no, x.destroy)
 	x.reachMoment()
+	if x.isSpent() { // the gateway caches the orders whose end a tool has read
+		x.awaitOp("the end", func(o op.Op) bool { return o.Spent() })
+		w.must(w.call(tool, http.MethodGet, x.task.path()+"/status", "", nil))
+	}
+
 	if x.saidAt = time.Now(); x.no != silence {
 		first := x.sayNo()
 		if x.moment == duringTakeover && x.isStop() {
@@ -77,7 +87,7 @@ func (x *trial) play() {
 func (x *trial) reachMoment() {
 	w := x.w
 	switch x.moment {
-	case whileDelayed:
+	case whileDelayed, afterStopOfCall:
 		if x.destroy == toolsCall {
 			for _, path := range []string{x.guest.path() + "/snapshot", storageContent} {
 				w.trouble(w.inject(cluster.Fault{Kind: cluster.FaultAnswer, Path: path, Status: 500, Reason: "got timeout"}))
@@ -86,6 +96,20 @@ func (x *trial) reachMoment() {
 		if x.order(); x.destroy == plainRequest || x.destroy == shutdownRequest {
 			x.approve()
 		}
+		if x.moment == afterStopOfCall {
+			x.stopAs(tool)
+		}
+	case afterStopOfClaim:
+		x.reachClaim()
+		x.stopAs(tool)
+	case afterStopOfTask:
+		x.reachTask()
+		x.stopAs(tool)
+		x.letFail()
+	case afterHalfDestroy:
+		x.reachTask()
+		x.resume()
+		x.awaitOp("the damage", func(o op.Op) bool { return o.State == op.StateFailed })
 	case whileUnapproved:
 		x.order()
 	case whileLocked:
@@ -134,7 +158,7 @@ func (x *trial) reachClaim() {
 		w.must(err)
 		first = h.Order.After
 	}
-	if x.destroy != toolsCall || x.moment != whileClaimed { // a standing order covers that call
+	if x.destroy != toolsCall || x.moment == duringTakeover { // a standing order covers that call
 		x.approve()
 	}
 	x.await("the claim", func() bool {
@@ -186,9 +210,11 @@ func (x *trial) letFail() {
 }
 
 func (x *trial) failTask() {
-	x.w.trouble(x.w.inject(cluster.Fault{
-		Kind: cluster.TaskFail, TaskType: "qmdestroy", VMID: x.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file",
-	}))
+	fault := cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmdestroy", VMID: x.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file"}
+	if x.moment == afterHalfDestroy {
+		fault.Stage, fault.Text = "free:1", ""
+	}
+	x.w.trouble(x.w.inject(fault))
 }
 
 // reachFailure lets the destroy fail without effect.
@@ -245,7 +271,7 @@ func (x *trial) order() {
 		x.nonce = w.nonceOf(x.task)
 		x.await("the call's request or op", func() bool {
 			s, _ := w.statusAt(w.at, x.nonce)
-			return x.moment == whileDelayed || (s.Phase != "preparing" && s.Guest != "entering")
+			return x.moment == whileDelayed || x.moment == afterStopOfCall || (s.Phase != "preparing" && s.Guest != "entering")
 		})
 	case signedFile:
 		role := operator
@@ -318,6 +344,10 @@ func (x *trial) sayNo() answer {
 		command, what = "keep", fmt.Sprint(x.guest.VMID)
 	case x.no == keepByName:
 		command, what = "keep", x.guest.Name
+	case x.no == declineByNumber:
+		command, what = "decline", fmt.Sprint(x.guest.VMID)
+	case x.no == declineByName:
+		command, what = "decline", x.guest.Name
 	case x.no == voidByID && x.destroy == signedFile:
 		what = x.file
 	}
