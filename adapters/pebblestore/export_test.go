@@ -1,6 +1,7 @@
 package pebblestore
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -19,10 +20,13 @@ var (
 	DecodeLocation = decodeLocation
 )
 
-// Throttle waits as scrub does after reading so many bytes.
-func Throttle(bytes int, closing chan struct{}) {
-	s := &store{closing: closing, fs: failstop.New(vfs.NewMem(), "")}
-	s.throttle(bytes)
+// Scrub checks a table ten times, as if it had so many bytes. It returns once closing is closed.
+func Scrub(disk vfs.FS, path string, bytes uint64, closing chan struct{}) {
+	s := &store{
+		disk: disk, readTables: readerOptions(Options{FS: disk}.withDefaults()), fs: failstop.New(disk, ""),
+		closing: closing, scrubbed: make(chan struct{}),
+	}
+	s.scrub(slices.Repeat([]table{{path: path, size: bytes, partly: true}}, 10))
 }
 
 // WithoutStallTimeout makes a ledger halt as soon as appends wait for disk space.

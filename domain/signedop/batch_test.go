@@ -151,7 +151,7 @@ func TestMalformedBatches(t *testing.T) {
 		"101 documents":       batchText(many...),
 		"in descending order": batchText(digests[1], digests[0]),
 		"a document twice":    batchText(digests[0], digests[0]),
-		"upper case":          strings.ToUpper(good[:40]) + good[40:],
+		"upper case":          strings.Replace(good, digests[0].String(), strings.ToUpper(digests[0].String()), 1),
 		"another version":     strings.Replace(good, `"version":1`, `"version":2`, 1),
 		"an unknown member":   strings.Replace(good, `{`, `{"a":1,`, 1),
 		"a space":             good + " ",

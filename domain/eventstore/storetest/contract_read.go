@@ -110,6 +110,7 @@ func (s Suite) readYourWrites(t *testing.T) {
 				t.Errorf("%s@%d: ReadStream returned %s", stream, n, show(last))
 			}
 
+			last = eventstore.Recorded{}
 			for r, err := range f.ReadAll(f.ctx, at, eventstore.Filter{StreamPrefixes: []string{string(stream)}}) {
 				if err != nil {
 					t.Error(err)
