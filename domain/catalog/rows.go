@@ -50,7 +50,7 @@ var rows = []Row{
 		return fmt.Sprintf("ALARM: the host started %s for an op that is %s", e.UPID, e.State)
 	}),
 	row(op.TypeLateNo, op.LateNoPrefix, func(e *op.LateNo) string {
-		return fmt.Sprintf("%s said no while attempt %d was running: %s", cmp.Or(e.By, "a caller"), e.Attempt, e.Reason)
+		return fmt.Sprintf("%s said no to an op that was running or had ended: %s", cmp.Or(e.By, "a caller"), e.Reason)
 	}, collect(notice.Operation)),
 	row(op.TypeVolumesSeen, op.VolumesPrefix, func(e *op.VolumesSeen) string {
 		return fmt.Sprintf("node %s lists %d of the volumes, and %d are missing", e.Node, len(e.Volumes), len(e.Missing))

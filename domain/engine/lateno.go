@@ -27,6 +27,12 @@ func IsCallersNo(ctx context.Context, by string) bool {
 	return bin.IsCaller(by) && ctx.Value(ownVoidKey{}) == nil
 }
 
+// needsLateNo reports whether a caller's no counts, but can't be recorded in the op's own stream.
+func needsLateNo(o *op.Op, by string) bool {
+	isVoidedByOther := o.State == op.StateVoided && o.Voided.VoidedBy != journal.FitName(by)
+	return !o.Keyless() && (o.State.IsAnnounced() || o.State == op.StateFailed || isVoidedByOther)
+}
+
 // applyLateNo voids an op that has failed without effect, if a caller has said no to it. It waits for a fence to be released, because
 // nothing would lift the protection after the void.
 //

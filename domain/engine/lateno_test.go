@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -238,5 +239,34 @@ func TestLateNoVoidsAnOpThatIsSettledWithoutEffect(t *testing.T) {
 		resolution := settling(w, d.Nonce, as(signedop.VerdictFailed, op.EffectNone), person("alice"))
 		w.wantOutcome(w.engine.Resolve(t.Context(), resolution, "alice"), job.Failed)
 		w.wantVoidedByBob(d.Nonce)
+	})
+}
+
+func TestVoidOpRecordsTheNoOfEachOtherCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		for _, by := range []string{"terraform", "terraform", "bob", "bob", bin.ByBin} {
+			w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, by, "no"), job.Voided)
+		}
+		w.engine.Void(engine.AsOwnVoid(t.Context()), d.Nonce, "carol", "its guest was kept")
+
+		noes, err := journal.LoadLateNoes(t.Context(), w.store, d.Nonce)
+		if err != nil || len(noes) != 1 || noes[0].By != "bob" {
+			t.Errorf("got %+v, %v; want only bob's", noes, err)
+		}
+	})
+}
+
+func TestLateNoInAMovedLedgerPromisesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d := newWorld(t), order(web3())
+		defer w.announce(d)()
+
+		empty := func(uint64) ([]byte, error) { return []byte("{}"), nil }
+		if _, err := journal.NewAppender(w.store, op.StoreStream).Append(t.Context(), string(w.store.LedgerID()), "Moved", empty); err != nil {
+			t.Fatal(err)
+		}
+
+		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, "bob", "still needed"), job.Unavailable)
 	})
 }

@@ -14,8 +14,8 @@ import (
 
 // Void withdraws a writ before it runs, so that its nonce can never run. The nonce need not have been
 // submitted. At the leader, a caller's void also ends an attempt that isn't announced yet. If the attempt is
-// announced, a caller's void is recorded as an [op.LateNo]. For any other op that is in flight or has ended,
-// Void changes nothing and returns its status. It may be repeated.
+// announced, or the op is spent without success, a caller's void is recorded as an [op.LateNo]. For any other op
+// that is in flight or has ended, Void changes nothing and returns its status. It may be repeated.
 func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	begun := e.beginJob()
 	if !begun {
@@ -26,7 +26,7 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 	defer cancel()
 
 	a := e.recordVoid(ctx, n, by, reason)
-	if a.Outcome != job.Voided && !a.NoFurtherAttempt {
+	if a.Outcome != job.Voided && a.State != op.StateFailed && !a.NoFurtherAttempt {
 		return a
 	}
 
@@ -51,7 +51,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 			}
 		}
 
-		if o.State.IsAnnounced() && !o.Keyless() && IsCallersNo(ctx, by) && !hasLateNo {
+		if needsLateNo(&o, by) && IsCallersNo(ctx, by) && !hasLateNo {
 			no := op.LateNo{Header: e.voidHeader(o), By: by, Reason: reason}
 			if err := journal.RecordLateNo(ctx, e.cfg.Store, e.cfg.Clock, no); err != nil {
 				return uncertainVoid(&o, err)
@@ -64,9 +64,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 
 		events, left := e.voidEvents(o, by, reason)
 		if len(events) == 0 {
-			a := job.AnswerFor(&o)
-			a.NoFurtherAttempt = hasLateNo && o.State.IsAnnounced()
-			return a
+			return answerWithoutVoid(&o, hasLateNo)
 		}
 
 		recs, after, err := journal.ProposeAll(o, events)
@@ -93,6 +91,16 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 			return uncertainVoid(&o, done.Err)
 		}
 	}
+}
+
+// answerWithoutVoid is the answer to a void that adds nothing to the op's own stream.
+func answerWithoutVoid(o *op.Op, hasLateNo bool) job.Answer {
+	a := job.AnswerFor(o)
+	a.NoFurtherAttempt = hasLateNo && o.State.IsAnnounced()
+	if hasLateNo && o.State == op.StateFailed {
+		a.Achieved = "Your no is on record, so a repeat needs a new approval"
+	}
+	return a
 }
 
 // voidEvents returns the events that void an op; none if it can't be voided now. If they leave the guest protected, left says so.

@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // People can say no to any order that can still run, with or without a request. The no is the void of the order's nonce, so it doesn't
-// need the host, and no later step can get past it. While an attempt is announced, the engine records it as an op.LateNo.
+// need the host, and no later step can get past it. If the op is announced or spent, the engine records it as an op.LateNo.
 
 // lockNonce orders the void of a call and the recording of its request. Audits reject a request that follows its own void.
 func (d *Desk) lockNonce(ctx context.Context, n op.Nonce) (unlock func(), _ error) {
@@ -71,12 +72,8 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 		return Request{}, err
 	}
 
-	role := s.Role
-	if s.StandingOrder != "" && s.IsOver() {
-		role = "" // the no is about the tool's next call
-	}
-	if !by.Voids && !d.holdsRole(ctx, by, role) {
-		return Request{}, refused(reasonScopeMissing, "", "only approvers and tokens with the scope void can decline this")
+	if err := d.checkDeclineOrder(ctx, by, s); err != nil {
+		return Request{}, err
 	}
 
 	if a := d.voidOne(ctx, n, by.Name, reason); a.Outcome != job.Voided {
@@ -84,10 +81,27 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 	}
 
 	s, err = d.Status(ctx, by, n)
+	return declinedOrder(s), err
+}
+
+// checkDeclineOrder returns why a caller may not decline an order without a request.
+func (d *Desk) checkDeclineOrder(ctx context.Context, by Caller, s Status) error {
+	role := s.Role
+	if s.StandingOrder != "" && s.IsOver() {
+		role = "" // the no is about the tool's next call
+	}
+	if !by.Voids && !d.holdsRole(ctx, by, role) {
+		return refused(reasonScopeMissing, "", "only approvers and tokens with the scope void can decline this")
+	}
+	return nil
+}
+
+// declinedOrder presents an order as a request without a document.
+func declinedOrder(s Status) Request {
 	return Request{
-		Status: &s, Nonce: n, State: StateWithdrawn, RequestedBy: s.RequestedBy, AskedBy: s.RequestedBy, MadeAt: s.OrderedAt,
+		Status: &s, Nonce: s.Nonce, State: StateWithdrawn, RequestedBy: s.RequestedBy, AskedBy: s.RequestedBy, MadeAt: s.OrderedAt,
 		EndedAt: s.EndedAt, EndedBy: s.EndedBy, Why: s.Why,
-	}, err
+	}
 }
 
 // refusalOfVoid returns the error for a void that hasn't succeeded. If it came too late, begun says why.
@@ -99,6 +113,14 @@ func refusalOfVoid(a job.Answer, begun string) error {
 		return refused(reasonNotOpen, "", "%s", a.Detail)
 	case a.NoFurtherAttempt:
 		return refused(reasonRunning, "", "too late: %s. %s", begun, op.NoFurtherAttempt)
+	case a.Achieved != "":
+		return refused(reasonRunning, "", "too late: %s. %s", begun, a.Achieved)
 	}
 	return refused(reasonRunning, "", "too late: %s", begun)
+}
+
+// isTooLate reports whether a no was refused because an op has begun.
+func isTooLate(err error) bool {
+	no, isRefused := errors.AsType[*RefusedError](err)
+	return isRefused && no.Reason == reasonRunning
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -45,11 +47,49 @@ func (s *sweep) run(ctx context.Context) {
 	if len(attempted) > 0 || s.declined.Nonce != "" { // a tool may have repeated its call as a new order before the void
 		s.declineOpen(ctx)
 	}
+
+	if s.markSpent(ctx) { // last, because any other order can become one of these
+		s.declineOpen(ctx)
+	}
+}
+
+// markSpent says no to the spent calls of tools, so that their repeats go to people. It reports whether there were any. These orders
+// can't run, so an error doesn't fail the keep.
+func (s *sweep) markSpent(ctx context.Context) (marked bool) {
+	listing, cancel := context.WithTimeout(ctx, unfinishedTimeout)
+	defer cancel()
+	search := s.desk.newOrderSearch(s.by, strconv.Itoa(s.vmid))
+	nonces, _ := search.listUnsuccessful(listing)
+
+	for _, n := range nonces {
+		o, err := search.read(ctx, n)
+		if err != nil || !o.isUndeclinedSpentCall() || !s.takesData(o.status) {
+			continue
+		}
+		if search.checkDecline(ctx, o) != nil || !search.isOnPresentGuest(ctx, o) {
+			continue
+		}
+
+		a := s.desk.voidForCaller(ctx, n, s.by.Name, s.reason)
+		if a.Outcome != job.Voided && a.Outcome != job.Failed {
+			continue
+		}
+
+		marked = true
+		if s.declined.Nonce == "" {
+			s.declined = declinedOrder(o.status)
+		}
+	}
+	return marked
+}
+
+func (s *sweep) takesData(order Status) bool {
+	return order.Target.Owner() == s.vmid && bin.CanBeHeld(op.Intent{Class: order.Class, Target: order.Target})
 }
 
 // danger returns an error if an op is taking the guest's data, or if the sweep may have missed an order that can run again.
 func (s *sweep) danger() error {
-	if no, isRefused := errors.AsType[*RefusedError](s.failed); isRefused && no.Reason == reasonRunning {
+	if isTooLate(s.failed) {
 		return s.failed
 	}
 	return s.unlisted
@@ -95,10 +135,9 @@ func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 		return err
 	}
 
-	takesData := order.Target.Owner() == s.vmid && bin.CanBeHeld(op.Intent{Class: order.Class, Target: order.Target})
 	canRun := !order.IsOver() || order.canBeRepeated()
 	endsWithKeep := s.waits && order.Guest != ""
-	if !takesData || !canRun || endsWithKeep {
+	if !s.takesData(order) || !canRun || endsWithKeep {
 		return nil
 	}
 

@@ -67,6 +67,9 @@ type Config struct {
 	// Attempted lists the ops on a guest, its volumes or its backups that began since a time, and are in flight or have failed without
 	// effect. It covers every event on record, or fails. Optional: without it, a keep doesn't decline the failed ones.
 	Attempted func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+	// Unsuccessful lists the ops on the guests with a name or VMID that began since a time, and haven't succeeded, newest first. It
+	// covers every event on record, or fails. Optional: without it, only an id finds an order that is spent.
+	Unsuccessful func(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error)
 	// Repeats is client.Book.Repeats. Optional: without it, a no doesn't end a tool's repeat that is already under way.
 	Repeats func(ctx context.Context, client string, n op.Nonce) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).

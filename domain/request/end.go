@@ -373,3 +373,17 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 		}
 	}
 }
+
+// voidUnlessSpent is void for a no that is recorded elsewhere, such as in a keep. A spent op needs no second record of it.
+func (d *Desk) voidUnlessSpent(ctx context.Context, n op.Nonce, by, reason string) error {
+	if d.isSpent(ctx, n) {
+		return d.confirmOpen(ctx)
+	}
+	return d.void(ctx, n, by, reason)
+}
+
+// isSpent reports whether the record proves that an op can't run again.
+func (d *Desk) isSpent(ctx context.Context, n op.Nonce) bool {
+	o, err := d.loadOp(ctx, n)
+	return err == nil && o.Spent()
+}

@@ -55,6 +55,10 @@ type world struct {
 	audience string
 	// onPolicyRead runs after each read of the policy.
 	onPolicyRead func()
+	// repeats are those of every order.
+	repeats []op.Nonce
+	// unlisted is why neither repeats nor pages of requests can be listed.
+	unlisted error
 
 	mu        sync.Mutex // guards what follows
 	aliveAt   time.Time
@@ -113,6 +117,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 			return s.full
 		}, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 		WaitingPerCaller: w.mostWaiting, StandingOrders: orders, UnfrozenAt: orders.UnfrozenAt,
+		Repeats: func(context.Context, string, op.Nonce) ([]op.Nonce, error) { return w.repeats, w.unlisted },
 	})
 	if err == nil {
 		s.standing, err = standing.NewDesk(standing.Config{
@@ -265,6 +270,9 @@ func (l lister) Open(ctx context.Context) ([]op.Nonce, error) {
 }
 
 func (l lister) List(ctx context.Context, _ string, _ request.Query, _ eventstore.Position) ([]op.Nonce, string, error) {
+	if l.w.unlisted != nil {
+		return nil, "", l.w.unlisted
+	}
 	all, err := l.w.nonces(ctx, request.StreamPrefix)
 	return all, "", err
 }

@@ -94,7 +94,7 @@ func (o guestOrder) Void(ctx context.Context, epoch uint64, by, reason string) e
 	if err := o.desk.withdrawShutdown(ctx, epoch, o.history, by, reason); err != nil {
 		return err
 	}
-	return o.desk.void(ctx, o.history.Made.Nonce, by, reason)
+	return o.desk.voidUnlessSpent(ctx, o.history.Made.Nonce, by, reason)
 }
 
 // CarryKeep must succeed before a guest's identity changes, so that a keep goes on covering the guest. change returns the

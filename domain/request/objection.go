@@ -31,11 +31,21 @@ type No struct {
 // Decline returns the no that has ended an order. It returns nil if there is none, or if the requester has withdrawn the order.
 func (in *Streams) Decline() *No {
 	void := in.Op.Voided
-	if void == nil || !bin.IsCaller(void.VoidedBy) || in.IsRequester(void.VoidedBy) {
+	if void == nil {
+		return nil
+	}
+	return in.declineBy(void.VoidedBy, void.At, void.Reason)
+}
+
+// LateDecline returns the no in a late no to the order. It returns nil if that came from the requester.
+func (in *Streams) LateDecline(e op.LateNo) *No { return in.declineBy(e.By, e.At, e.Reason) }
+
+func (in *Streams) declineBy(caller string, at time.Time, reason string) *No {
+	if !bin.IsCaller(caller) || in.IsRequester(caller) {
 		return nil
 	}
 
-	no := &No{By: void.VoidedBy, At: void.At, Reason: void.Reason}
+	no := &No{By: caller, At: at, Reason: reason}
 	switch doc, found := in.document(); {
 	case found:
 		no.Intent, no.Guest = doc.Intent(), bin.IdentityIn(doc)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -48,8 +49,14 @@ func withOwnKeepLast(all []*No) []*No {
 	return slices.Concat(all[:i], all[i+1:], all[i:i+1])
 }
 
-// earlierOrders lists the void orders for a guest. No view lists the ops on a volume, so it lists the newest requests for its owner.
+// earlierOrders lists a guest's orders that may have a no. No view lists the ops on a volume, so it lists the newest requests for its
+// owner.
 func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, error) {
+	if t.Guest != nil && d.cfg.Unsuccessful != nil {
+		ctx, cancel := context.WithTimeout(ctx, objectionsTimeout)
+		defer cancel()
+		return d.cfg.Unsuccessful(ctx, strconv.Itoa(t.Guest.VMID), time.Time{})
+	}
 	if t.Guest != nil && d.cfg.OpsIn != nil {
 		return d.cfg.OpsIn(ctx, op.StateVoided, t.Guest.VMID, time.Time{})
 	}
@@ -88,7 +95,20 @@ func (s *noSearch) addDeclines(ctx context.Context, orders []op.Nonce) {
 		s.noteError(err)
 		if visible {
 			s.add(in.Decline())
+			s.addLateNoes(ctx, &in)
 		}
+	}
+}
+
+func (s *noSearch) addLateNoes(ctx context.Context, in *Streams) {
+	if !in.Op.MayHaveLateNo() || in.Op.State == op.StateSucceeded { // a success ends them
+		return
+	}
+
+	noes, err := journal.LoadLateNoes(ctx, s.desk.cfg.Store, in.Op.Nonce)
+	s.noteError(err)
+	for _, late := range noes {
+		s.add(in.LateDecline(late))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
@@ -38,7 +39,7 @@ func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, by, reason string) (
 	return unstopped
 }
 
-// repeatsOf returns the orders by which a client of the gateway has repeated an attempted one, oldest first.
+// repeatsOf returns the orders by which a client of the gateway has repeated one that was attempted or has a late no, oldest first.
 func (d *Desk) repeatsOf(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
 	if d.cfg.Repeats == nil {
 		return nil, nil
@@ -49,7 +50,7 @@ func (d *Desk) repeatsOf(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
 		return nil, journal.Redact(n, err)
 	}
 	if o.Started == nil {
-		return nil, nil
+		return d.repeatsOfUnclaimed(ctx, n)
 	}
 
 	h, err := Load(ctx, d.cfg.Store, n)
@@ -64,6 +65,38 @@ func (d *Desk) repeatsOf(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
 		return d.cfg.Repeats(ctx, o.Started.SubmittedBy, n)
 	}
 	return nil, nil
+}
+
+// repeatsOfUnclaimed is repeatsOf for an order that was voided without a claim. Until then, repeats have joined it. So only a no that
+// came after that void can find any.
+func (d *Desk) repeatsOfUnclaimed(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
+	noes, err := journal.LoadLateNoes(ctx, d.cfg.Store, n)
+	if err != nil {
+		return nil, journal.Redact(n, err)
+	}
+	if len(noes) == 0 {
+		return nil, nil
+	}
+
+	call, err := d.callOf(ctx, n)
+	if err != nil || call == nil {
+		return nil, err
+	}
+	return d.cfg.Repeats(ctx, call.Client, n)
+}
+
+// callOf returns the call at the gateway with which an order began; nil if there is none.
+func (d *Desk) callOf(ctx context.Context, n op.Nonce) (*client.Order, error) {
+	index, ok := d.cfg.Requests.(Index)
+	if !ok {
+		return nil, nil //nolint:nilnil // this desk knows no calls
+	}
+
+	call, err := index.Call(ctx, n)
+	if err != nil {
+		return nil, unavailable("the gateway's calls can't be read: %v", journal.Redact(n, err))
+	}
+	return call, nil
 }
 
 // declineRepeats finishes the decline of an order. People must not read that their no came in time if a repeat has begun.
@@ -87,9 +120,9 @@ func (d *Desk) declineRepeats(ctx context.Context, n op.Nonce, by, reason string
 func (d *Desk) declineQueuedRepeats(ctx context.Context, n op.Nonce, by, reason string) error {
 	o, err := d.loadOp(ctx, n)
 	if err != nil {
-		return unavailable("it has begun, and writ can't check for repeats of it: %v", journal.Redact(n, err))
+		return unavailable("writ can't check for repeats of it: %v", journal.Redact(n, err))
 	}
-	if o.State == op.StateSucceeded || o.State == op.StateFailed { // it has had its effect, so later calls are new orders
+	if o.State == op.StateSucceeded { // later calls are new orders
 		return nil
 	}
 	return d.declineRepeats(ctx, n, by, reason)

@@ -144,25 +144,40 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 	return why, false
 }
 
-// requestAfter returns the removal or restore for which a stop was requested, even if that has ended. It is zero if there is none, or
-// if it can't be found now: a view that is being rebuilt must not hold up every stop.
+// requestAfter is findRequestAfter for callers that can do without the answer: a view that is being rebuilt must not hold up every stop.
 func (d *Desk) requestAfter(ctx context.Context, stop signedop.Document) History {
+	h, _ := d.findRequestAfter(ctx, stop)
+	return h
+}
+
+// findRequestAfter returns the removal or restore for which a stop was requested, even if that has ended. It is zero if there is none.
+func (d *Desk) findRequestAfter(ctx context.Context, stop signedop.Document) (History, error) {
 	if !isStop(stop) {
-		return History{}
+		return History{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	nonces, _, _ := d.Nonces(ctx, Query{Guest: strconv.Itoa(stop.Target.Owner()), Limit: MaxPage})
-	for _, n := range nonces {
-		switch h, err := d.load(ctx, n); {
-		case err != nil:
-		case h.Order.After == stop.Nonce:
-			return h
-		case h.End != nil && h.Made.At.Before(stop.NotBefore): // the rest is older still
-			return History{}
+
+	var unread error
+	for q := (Query{Guest: strconv.Itoa(stop.Target.Owner()), Limit: MaxPage}); ; {
+		nonces, next, unlisted := d.Nonces(ctx, q)
+		for _, n := range nonces {
+			switch h, err := d.load(ctx, n); {
+			case isCorrupt(err): // such a request can't run
+			case err != nil:
+				unread = err
+			case h.Order.After == stop.Nonce:
+				return h, nil
+			case h.End != nil && h.Made.At.Before(stop.NotBefore): // the rest is older still
+				return History{}, unread
+			}
 		}
+
+		if unlisted != nil || next == "" {
+			return History{}, cmp.Or(unlisted, unread)
+		}
+		q.After = next
 	}
-	return History{}
 }
 
 // The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
@@ -280,7 +295,7 @@ func (d *Desk) withdrawShutdown(ctx context.Context, epoch uint64, h History, by
 	if stop == "" || h.State != StateOpen {
 		return nil
 	}
-	if err := d.void(ctx, stop, by, reason); err != nil {
+	if err := d.voidUnlessSpent(ctx, stop, by, reason); err != nil {
 		return err
 	}
 	// If the service crashed between recording both, there is no such request.

@@ -103,24 +103,13 @@ type Status struct {
 
 	MayHaveRun bool `json:"may_have_run,omitzero" doc:"The order may have run after the backup from which the ledger was restored, whatever its outcome and effect say. Check its target on the host."`
 
-	LateNo *LateNo `json:"late_no,omitempty" doc:"The first no that came too late to stop an attempt. No other attempt follows."`
+	LateNo   *LateNo  `json:"late_no,omitempty" doc:"The first of late_noes."`
+	LateNoes []LateNo `json:"late_noes,omitempty" nullable:"false" doc:"Each caller's no that came during an attempt, or after the order had ended without success, oldest first. No other attempt follows."`
 
 	Guest      bin.State `json:"guest,omitempty" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"The state of the wait to which the order belongs, even under a newer order."`
 	RecycledAt time.Time `json:"recycled_at,omitzero" doc:"When the guest entered the recycle bin."`
 	KeptBy     string    `json:"kept_by,omitempty" doc:"The caller whose keep ended that wait."`
 	Damage     *Damage   `json:"damage,omitempty" doc:"Set if a destroy of the guest was half done, by this order or another of its wait."`
-}
-
-// A LateNo is what a status shows of an [op.LateNo].
-type LateNo struct {
-	By     string    `json:"by" doc:"The caller."`
-	Reason string    `json:"reason"`
-	At     time.Time `json:"at"`
-}
-
-// String describes the no for people.
-func (no LateNo) String() string {
-	return cmp.Or(no.By, "a caller") + " said no while it was running, so it won't be tried again: " + no.Reason
 }
 
 // Word returns the status in one word: its outcome, or else its phase.

@@ -111,11 +111,13 @@ func (s *Status) dropRepeatWarning(repeatableUntil, now time.Time) {
 
 func hasPassed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// addNo adds a late no, and the protection that a void has left on the guest. In the recycle bin, that goes with the marks.
+// addNo adds the late noes, and the protection that a void has left on the guest. In the recycle bin, that goes with the marks.
 func (in *Streams) addNo(s *Status) {
-	if len(in.LateNoes) > 0 {
-		first := in.LateNoes[0]
-		s.LateNo = &LateNo{By: first.By, Reason: first.Reason, At: first.At}
+	for _, no := range in.LateNoes {
+		s.LateNoes = append(s.LateNoes, lateNoTo(&in.Op, no))
+	}
+	if len(s.LateNoes) > 0 {
+		s.LateNo = new(s.LateNoes[0])
 	}
 
 	o := &in.Op

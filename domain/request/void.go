@@ -12,9 +12,25 @@ import (
 
 // Void is the engine's Void. If the nonce belongs to a request, it also voids that request's shutdown, and keeps a guest that waits.
 // It voids a tool's repeats of the order, too. If that comes too late, the answer is about the repeat.
+// The void of a shutdown also voids the order that needs it.
 func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	a := d.voidWithRepeats(ctx, n, by, reason)
+	if a.Outcome == job.Unavailable || a.Outcome == job.Corrupt {
+		return a
+	}
+
+	fate, err := d.voidOrderAfter(ctx, n, by, reason)
+	if err != nil {
+		return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: err.Error(), Lasting: refusal.IsLasting(err)}
+	}
+	a.Achieved = cmp.Or(fate, a.Achieved)
+	return a
+}
+
+// voidWithRepeats is Void without the order that needs a shutdown.
+func (d *Desk) voidWithRepeats(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
 	a := d.voidOne(ctx, n, by, reason)
-	if a.Outcome != job.Voided && !a.NoFurtherAttempt {
+	if a.Outcome != job.Voided && a.Outcome != job.Failed && !a.NoFurtherAttempt {
 		return a
 	}
 
@@ -32,7 +48,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 	}
 	a := d.voidForCaller(ctx, n, by, reason)
 	unlock()
-	if a.Outcome != job.Voided && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
+	if a.Outcome != job.Voided && a.Outcome != job.Failed && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
 		return a
 	}
 
@@ -44,7 +60,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 		return answerWithoutKeep(n, a, err)
 	}
 
-	if a.Outcome == job.Voided && h.Order.After != "" {
+	if a.Outcome == job.Voided && h.Order.After != "" && !d.isSpent(ctx, h.Order.After) {
 		if stop := d.voidForCaller(ctx, h.Order.After, by, reason); stop.Outcome == job.Unavailable {
 			stop.Nonce = n
 			stop.State = a.State
@@ -61,7 +77,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 	}
 
 	if a.Outcome != job.Voided {
-		return d.cfg.Engine.Void(ctx, n, by, reason) // the keep has succeeded, so the attempt has ended without effect
+		return d.cfg.Engine.Void(ctx, n, by, reason) // the keep has succeeded, so the attempt has failed
 	}
 	return a
 }

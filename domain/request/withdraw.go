@@ -11,14 +11,32 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
+var errExpired = refused(reasonNotOpen, "", "the request has expired")
+
 // Withdraw ends an order. It voids the nonce first, so no signature can run the op any more. It returns an error if that comes too
 // late: see [op.State.CanBeStopped]. If the request has made a guest wait, the guest is kept: see [Desk.Keep]. If a tool has
-// repeated the order, the repeat ends, too.
+// repeated the order, the repeat ends, too. So does the order that needs a shutdown.
 func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
 	reason = cmp.Or(reason, NoReason)
 
+	r, err := d.withdrawWithRepeats(ctx, by, n, reason)
+	if err != nil && !isTooLate(err) {
+		return r, err
+	}
+
+	switch fate, undecided := d.voidOrderAfter(ctx, n, by.Name, reason); {
+	case undecided != nil:
+		return Request{}, undecided
+	case err != nil && fate != "":
+		return r, refused(reasonRunning, "", "%v. %s", err, fate)
+	}
+	return r, err
+}
+
+// withdrawWithRepeats is Withdraw without the order that needs a shutdown.
+func (d *Desk) withdrawWithRepeats(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
 	r, err := d.withdrawOne(ctx, by, n, reason)
-	if no, isRefused := errors.AsType[*RefusedError](err); isRefused && no.Reason == reasonRunning {
+	if isTooLate(err) || errors.Is(err, errExpired) {
 		return r, cmp.Or(d.declineQueuedRepeats(ctx, n, by.Name, reason), err)
 	}
 	if err != nil || r.Wait != nil { // a keep bars the repeats
@@ -68,6 +86,7 @@ func (d *Desk) withdrawOne(ctx context.Context, by Caller, n op.Nonce, reason st
 }
 
 // checkDecline returns why a caller may not end a request. The holders of its role may while it can run, and can repeat their decline.
+// A tool can call again, so its request counts as one that can run.
 func (d *Desk) checkDecline(ctx context.Context, by Caller, h History) error {
 	refusal := by.checkWithdraw(h)
 	if refusal == nil || !d.holdsRole(ctx, by, h.Order.Role) {
@@ -82,6 +101,10 @@ func (d *Desk) checkDecline(ctx context.Context, by Caller, h History) error {
 	o, err := d.opOf(ctx, h)
 	isRepeated := o.Voided != nil && o.Voided.VoidedBy == by.Name
 	if err != nil || h.isOutlivedBy(&o) || isPastStopping(&o) || isRepeated {
+		return err
+	}
+
+	if call, err := d.callOf(ctx, h.Made.Nonce); call != nil || err != nil {
 		return err
 	}
 	return refusal
@@ -115,9 +138,9 @@ func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h His
 	}
 
 	// The request's state doesn't show this: a request counts as withdrawn if a standing order has taken it over.
-	if isPastStopping(&o) {
+	if !o.State.CanBeStopped() {
 		if a := d.voidForCaller(ctx, o.Nonce, by.Name, reason); a.Outcome != job.Voided {
-			return Request{}, refusalOfVoid(a, fmt.Sprintf("%s %s has begun", o.Started.Class, o.Nonce.Short()))
+			return Request{}, refusalOfVoid(a, fmt.Sprintf("%s %s has begun", h.Order.Class, o.Nonce.Short()))
 		}
 	}
 
@@ -128,7 +151,7 @@ func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h His
 	case h.State == StateSubmitted:
 		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record")
 	case h.State == StateExpired:
-		return Request{}, refused(reasonNotOpen, "", "the request has expired")
+		return Request{}, errExpired
 	}
 
 	// An approval may have made it the guest's order before it was void.

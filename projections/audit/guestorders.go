@@ -47,6 +47,7 @@ type guestOrder struct {
 	inFlight *GuestFact // a launch without an outcome
 	approved []string
 	timeline request.Timeline
+	stopped  bool // its newest attempt has failed, or it is void
 }
 
 // followOrder adds a fact of an order or a wait to its guest's story.
@@ -63,7 +64,7 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 	case request.TypeApproved:
 		o.approve(f, f.By)
 	case op.TypeStarted:
-		o.claim = f
+		o.claim, o.stopped = f, false
 		for _, person := range f.Signers {
 			if !f.Standing && !slices.Contains(o.approved, person) {
 				o.approve(f, person)
@@ -74,8 +75,10 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 	case op.TypeSucceeded:
 		o.succeeded(f)
 	case op.TypeFailed:
+		o.stopped = true
 		t.failed(o, f)
 	case op.TypeVoided:
+		o.stopped = true
 		ended := "The service ended "
 		if f.By != "" { // if the guest was waiting, its keep replaces this entry
 			ended = actor(f.By) + " declined "
@@ -85,7 +88,11 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 		}
 		s.add(f, "withdrawn", f.By, because(ended+o.what(), f.Text))
 	case op.TypeLateNo:
-		s.add(f, "late-no", f.By, because(actor(f.By)+" said no to "+o.what()+", too late to stop the running attempt", f.Text))
+		when := ", too late to stop the running attempt"
+		if o.stopped {
+			when = " after that order had ended"
+		}
+		s.add(f, "late-no", f.By, because(actor(f.By)+" said no to "+o.what()+when, f.Text))
 	case request.TypeExpired:
 		s.add(f, "expired", "", "The request "+o.what()+" expired")
 	default:

@@ -311,11 +311,11 @@ func TestCSVEndsWithTheTimesOfRequestAndApproval(t *testing.T) {
 	requested := w.now
 	w.begin()
 	w.sign()
-	times := "," + requested.Format(time.RFC3339) + "," + w.now.Format(time.RFC3339) + "\n"
+	times := "," + requested.Format(time.RFC3339) + "," + w.now.Format(time.RFC3339) + ",\n"
 	w.release()
 	w.run()
 	h := handIn(t, w.memory, period.Scope{})
-	if !strings.Contains(h.csv, ",last_attempt,requested,approved\n") || !strings.HasSuffix(h.csv, times) || len(h.Waiting) > 0 {
+	if !strings.Contains(h.csv, ",last_attempt,requested,approved,late_no\n") || !strings.HasSuffix(h.csv, times) || len(h.Waiting) > 0 {
 		t.Errorf("got %s and waiting guests %v, want the times %s", h.csv, h.Waiting, times)
 	}
 }

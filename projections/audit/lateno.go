@@ -45,7 +45,20 @@ func lateNoSteps(events []eventstore.Recorded) (steps []Step) {
 		}
 
 		what := fmt.Sprintf("%s said no, too late to stop attempt %d", actor(no.By), no.Attempt)
+		if hadStopped(events, no.Nonce, e.Position) {
+			what = actor(no.By) + " said no after the order had ended"
+		}
 		steps = append(steps, otherStreamStep(e, no.At, because(what, no.Reason)))
 	}
 	return steps
+}
+
+// hadStopped reports whether an op had failed or was void at a position.
+func hadStopped(events []eventstore.Recorded, n op.Nonce, at eventstore.Position) (stopped bool) {
+	for i := range events {
+		if e := &events[i]; string(e.Stream) == n.Stream() && e.Position < at {
+			stopped = e.Type == op.TypeFailed || e.Type == op.TypeFenceReleased || e.Type == op.TypeVoided
+		}
+	}
+	return stopped
 }

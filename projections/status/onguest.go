@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -25,6 +26,16 @@ func (o *Ops) Attempted(ctx context.Context, vmid int, since time.Time) ([]op.No
 	// Those in flight count, because an op can go back and forth between the two while a caller reads other lists.
 	return o.nonces(ctx, Query{States: append(InFlight(), FailedClean), From: since, Current: true},
 		func(listed Op) bool { return listed.Target.Owner() == vmid })
+}
+
+// Unsuccessful returns the operations on the guests with a name or VMID that began since a time, and haven't succeeded. It covers every
+// event on record, or fails.
+func (o *Ops) Unsuccessful(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error) {
+	q := Query{Name: guest, From: since, Current: true}
+	if vmid, err := strconv.Atoi(guest); err == nil && vmid > 0 {
+		q.VMID, q.Name = vmid, ""
+	}
+	return o.nonces(ctx, q, func(listed Op) bool { return listed.Last != op.StateSucceeded })
 }
 
 func (o *Ops) nonces(ctx context.Context, q Query, wanted func(Op) bool) (nonces []op.Nonce, err error) {

@@ -133,6 +133,8 @@ type appliedByGuest interface {
 	ListGuest(ctx context.Context, guest string, after eventstore.Position, limit int) (appliedkeys.Page, error)
 }
 
+var _ appliedByGuest = (*appliedkeys.Keys)(nil)
+
 func (a *api) appliedPage(ctx context.Context, in *appliedInput, after eventstore.Position) (appliedkeys.Page, error) {
 	if keys, ok := a.Applied.(appliedByGuest); ok {
 		return keys.ListGuest(ctx, strings.TrimSpace(in.Guest), after, in.Limit)

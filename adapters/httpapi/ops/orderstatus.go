@@ -37,6 +37,8 @@ type storedOrders interface {
 	Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]request.Ended
 }
 
+var _ storedOrders = (*request.Desk)(nil)
+
 // statusesOf returns the statuses for the rows of a page. While the ledger is down, they are nil, so that the list still works.
 func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Status {
 	const readers = 8 // a database's round trips would add up

@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -133,10 +135,11 @@ func tooLate(n op.Nonce, a job.Answer) *route.Problem {
 	result := "Nothing was changed"
 	if a.Nonce != "" && a.Nonce != n {
 		subject = "the op's repeat " + a.Nonce.Short()
-		result = "Only the earlier op is void"
+		result = "Only the earlier op can't run again"
 	}
+	result = cmp.Or(a.Achieved, result)
 	if a.NoFurtherAttempt {
-		result = op.NoFurtherAttempt
+		result = strings.TrimSuffix(op.NoFurtherAttempt+". "+a.Achieved, ". ")
 	}
 
 	p := Refusal(a)

@@ -94,6 +94,7 @@ func RegisterOrders(routes *route.Routes, orders Orders, list ops.Status) {
 	}, Order{}, "The status.", map[int]string{
 		404: "There is no such order, or the caller may not see it.",
 	}, route.ScopeRead, route.ScopeRequest), a.getOrder)
+	a.registerDeclinable()
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "preview-policy", Path: "/v1/policy/preview", Summary: "Show what another policy would do to waiting orders",
 		Description: "Nothing is changed or recorded.",

@@ -102,6 +102,8 @@ type noFinder interface {
 	Objections(ctx context.Context, by request.Caller, r request.Request) ([]*request.No, error)
 }
 
+var _ noFinder = (*request.Desk)(nil)
+
 func (a *api) addObjections(ctx context.Context, v *OpRequest, r request.Request) {
 	finder, ok := a.desk.(noFinder)
 	if !ok {

@@ -296,6 +296,8 @@ type recentLister interface {
 	ListRecent(ctx context.Context) (recent []standing.Shown, older int, _ standing.Freeze, _ error)
 }
 
+var _ recentLister = (*standing.Desk)(nil)
+
 func (a *standingAPI) list(ctx context.Context, onlyRecent bool) (_ []standing.Shown, older int, _ standing.Freeze, _ error) {
 	if desk, ok := a.desk.(recentLister); ok && onlyRecent {
 		return desk.ListRecent(ctx)

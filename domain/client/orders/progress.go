@@ -90,7 +90,9 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 
 	// While its request is open, a void order can still enter its guest's stream.
 	waitIsOver := in.Request.State != request.StateOpen && (s.Guest == "" || !s.Guest.Active())
-	p.final = s.Outcome == request.OutcomeSucceeded || (in.Op.Spent() && waitIsOver)
+	// People can still say no to a spent order, at any instance.
+	canBeDeclined := !p.task.declined && s.Guest == "" && in.Op.MayHaveLateNo()
+	p.final = s.Outcome == request.OutcomeSucceeded || (in.Op.Spent() && waitIsOver && !canBeDeclined)
 	if p.final || !p.task.recycledAt.IsZero() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -175,7 +177,7 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		}
 	}
 
-	// A late no counts before its void is on record, and even if a partial effect rules that out. A guest that has waited is kept instead.
+	// A late no counts before its void is on record, and even if the op is spent. A guest that has waited is kept instead.
 	isOthers := func(no op.LateNo) bool { return no.By != o.Client }
 	if s.Guest == "" && slices.ContainsFunc(in.LateNoes, isOthers) {
 		t.declined = true

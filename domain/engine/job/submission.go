@@ -137,6 +137,8 @@ type Answer struct {
 	Uncertain bool
 	// NoFurtherAttempt is set if a void came too late for the attempt in flight, and is on record as an [op.LateNo].
 	NoFurtherAttempt bool
+	// Achieved says what a void has done although it couldn't void the op, as a sentence for people.
+	Achieved string
 }
 
 // IsUnknown reports whether the answer leaves open what the op has done to the host, or will do. A refusal is final, so it never does.

@@ -61,6 +61,7 @@ var columns = []column{
 	{"last_attempt", func(o *Operation) string { return stamp(o.Attempted) }},
 	{"requested", func(o *Operation) string { return stamp(o.Requested) }},
 	{"approved", func(o *Operation) string { return stamp(o.Approved) }},
+	{"late_no", (*Operation).lateNoText},
 }
 
 // noteRow returns the row for an entry of a list that is too long for the page.

@@ -22,6 +22,7 @@ const (
 	NewKey           Kind = "new-key"
 	NewRule          Kind = "new-rule"
 	Overruled        Kind = "overruled"
+	LateNo           Kind = "late-no"
 	RequesterAlone   Kind = "requester-alone"
 	UnknownRequester Kind = "unknown-requester"
 	WithoutOrder     Kind = "without-order"
@@ -49,6 +50,10 @@ var headings = []heading{
 	{
 		Overruled, "Approved after a person said no",
 		"The record doesn't show that this person approved it later. Ask whether their objection was resolved.",
+	},
+	{
+		LateNo, "A person said no too late",
+		"The operation was already running, and took effect. Ask whether this person still needed what it removed.",
 	},
 	{SkippedWait, "Skipped waits", "These guests were destroyed without the usual time in which others could keep them."},
 	{Alarm, "Alarms", "The service reported a problem that needed a person."},
@@ -262,6 +267,9 @@ func (row *Operation) ownExceptions() (all []Exception) {
 		all = row.exceptions(row.Began)
 	}
 	all = append(all, row.sidesteps...)
+	for _, no := range row.lateNoes() {
+		all = append(all, Exception{Kind: LateNo, At: no.At, Text: quoteNo(no)})
+	}
 	if row.skipped != "" && row.Outcome != NoEffect {
 		all = append(all, Exception{Kind: SkippedWait, At: row.Attempted, Text: row.skipped, topic: row.skipped})
 	}

@@ -21,19 +21,11 @@ func (p *replay) callOrdered(e client.Ordered) {
 // followNos adds the no in an op's event. It forgets those that an op has carried out anyway, or whose target is gone.
 func (p *replay) followNos(o *op.Op) {
 	defer delete(p.calls, o.Nonce)
-	row := p.rows[o.Nonce.Stream()]
-	if row != nil && o.State == op.StateFailedClean && o.Started != nil {
-		row.failedClaim = o.Started
-	}
+	p.followObjectable(o)
 
 	if o.State == op.StateVoided {
-		in := request.Streams{Op: *o, Call: p.calls[o.Nonce]}
-		if row != nil {
-			in.Op.Started = row.failedClaim
-		}
-		if a := p.requests[o.Nonce]; a != nil {
-			in.Request = a.streams.Request
-		}
+		in := p.objectable[o.Nonce].streams()
+		in.Op.Voided = o.Voided
 		p.addNo(in.Decline())
 	}
 

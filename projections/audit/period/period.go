@@ -101,22 +101,24 @@ type Report struct {
 type replay struct {
 	*Report
 
-	rows      map[string]*Operation // by stream
-	damaged   map[string]bool
-	requests  map[op.Nonce]*asked
-	orders    map[op.Nonce]*StandingOrder
-	waits     map[string]wait           // by stream
-	guests    *audit.GuestRecord        // empty in a report about all guests
-	requested map[int][]audit.GuestFact // see followGuests
-	goneAt    map[string]time.Time      // of each order's guest
-	declined  map[string]int            // the index in Declined of each order
-	keys      keys
-	newest    gate.Loaded
-	policy    *gate.Policy // newest, compiled; nil if it is invalid
-	earlier   earlierPolicies
-	freezes   []freeze
-	nos       map[int][]*request.No      // by VMID
-	calls     map[op.Nonce]*client.Order // see callOrdered
+	rows       map[string]*Operation // by stream
+	damaged    map[string]bool
+	requests   map[op.Nonce]*asked
+	orders     map[op.Nonce]*StandingOrder
+	waits      map[string]wait           // by stream
+	guests     *audit.GuestRecord        // empty in a report about all guests
+	requested  map[int][]audit.GuestFact // see followGuests
+	goneAt     map[string]time.Time      // of each order's guest
+	declined   map[string]int            // the index in Declined of each order
+	keys       keys
+	newest     gate.Loaded
+	policy     *gate.Policy // newest, compiled; nil if it is invalid
+	earlier    earlierPolicies
+	freezes    []freeze
+	nos        map[int][]*request.No      // by VMID
+	calls      map[op.Nonce]*client.Order // see callOrdered
+	objectable map[op.Nonce]*objectable
+	successes  []op.Nonce // that are still in objectable, oldest first
 	// newSignatures are those that new keys made for requests and ops that haven't ended.
 	newSignatures map[op.Nonce][]newKey
 	// active is the time of the newest event that an old copy of the ledger wouldn't write. A rollback loses what
@@ -142,7 +144,7 @@ func Build(
 		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait),
 		guests: audit.NewGuestRecord(number(uint64(s.VMID))), declined: make(map[string]int),
 		requested: make(map[int][]audit.GuestFact), goneAt: make(map[string]time.Time),
-		nos: make(map[int][]*request.No), calls: make(map[op.Nonce]*client.Order),
+		nos: make(map[int][]*request.No), calls: make(map[op.Nonce]*client.Order), objectable: make(map[op.Nonce]*objectable),
 	}
 
 	var last eventstore.Recorded
@@ -196,6 +198,8 @@ func (p *replay) observe(e audit.Observed) {
 		p.standingEvent(rec)
 	case strings.HasPrefix(stream, op.GateStream("")):
 		p.gateEvent(rec)
+	case strings.HasPrefix(stream, op.LateNoPrefix):
+		decoded(rec.Data, p.declinedLate)
 	case rec.Type == client.TypeOrdered:
 		decoded(rec.Data, p.callOrdered)
 	case stream == gate.PolicyStream:

@@ -64,15 +64,15 @@ type Operation struct {
 	Sealed     bool // a seal of the auditor covers its last event
 	Exceptions []Kind
 
-	writ        *signedop.Unverified // of the running attempt
-	skipped     string               // describes the wait that its order has skipped
-	failedClaim *op.Started          // for a void that follows, because the audit forgets it
-	sidesteps   []Exception          // of the kinds NewRule and Overruled
-	settlements []settlement         // of all attempts
-	timeline    request.Timeline
-	first, last uint64 // numbers of its events
-	listed      bool   // an attempt falls in the period
-	kind        Kind   // of a row of the CSV that isn't an operation
+	writ          *signedop.Unverified // of the running attempt
+	skipped       string               // describes the wait that its order has skipped
+	duringAttempt []*request.No        // the objections
+	sidesteps     []Exception          // of the kinds NewRule and Overruled
+	settlements   []settlement         // of all attempts
+	timeline      request.Timeline
+	first, last   uint64 // numbers of its events
+	listed        bool   // an attempt falls in the period
+	kind          Kind   // of a row of the CSV that isn't an operation
 }
 
 // Backups are those that the record shows for a guest.

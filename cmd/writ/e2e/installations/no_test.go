@@ -18,14 +18,14 @@ import (
 
 // The ways to say no.
 const (
-	keepByNumber = "keep by number"
-	keepByName   = "keep by name"
-	declineByID  = "decline"
-	declineByName = "decline by name"
+	keepByNumber    = "keep by number"
+	keepByName      = "keep by name"
+	declineByID     = "decline"
+	declineByName   = "decline by name"
 	declineByNumber = "decline by number"
-	voidByID     = "void"
-	stopByPerson = "Stop"
-	stopByTool   = "the tool's own Stop"
+	voidByID        = "void"
+	stopByPerson    = "Stop"
+	stopByTool      = "the tool's own Stop"
 	// silence is the control. Its guest must be destroyed, or the other guests would prove nothing by surviving.
 	silence = "no objection"
 )
@@ -58,9 +58,9 @@ const (
 
 	// At these moments, a tool's op is spent. A standing order covers its next call.
 	afterHalfDestroy = "half done"
-	afterStopOfCall = "stopped while delayed"
+	afterStopOfCall  = "stopped while delayed"
 	afterStopOfClaim = "stopped while claimed"
-	afterStopOfTask = "stopped while running"
+	afterStopOfTask  = "stopped while running"
 )
 
 // momentsIn has a row for each state of the order's op. Only a success leaves nothing to say no to.
@@ -71,8 +71,8 @@ var momentsIn = map[op.State][]string{
 	op.StateTaskRunning: {whileTaskRuns, whileStandingTaskRuns},
 	op.StateSucceeded:   nil,
 	op.StateFailedClean: {afterFailure, afterStandingFailure, duringFence},
-	op.StateFailed: {afterHalfDestroy},
-	op.StateVoided: {afterStopOfCall, afterStopOfClaim, afterStopOfTask},
+	op.StateFailed:      {afterHalfDestroy},
+	op.StateVoided:      {afterStopOfCall, afterStopOfClaim, afterStopOfTask},
 }
 
 // allMoments fails the test unless every state but success has a moment.

@@ -65,7 +65,7 @@ func (c *Client) RequestLink(ctx context.Context, n op.Nonce) string {
 // VMID.
 func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error) {
 	if !IsID(given) {
-		return c.findRequestOfGuest(ctx, given, "")
+		return c.findRequestOfGuest(ctx, given)
 	}
 	if given = BareID(given); IsOpID(given) {
 		if o, err := c.API().Order(ctx, given, ""); err == nil { // otherwise the search below reports the error
@@ -98,7 +98,7 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 
 	switch {
 	case len(ofGuest) > 0 && errors.Is(err, ErrUnknownID):
-		return c.findRequestOfGuest(ctx, given, "")
+		return c.findRequestOfGuest(ctx, given)
 	case len(ofGuest) > 0 && err == nil:
 		return "", console.Usagef("%s is both the beginning of an id and a guest, so give the whole id: %s, or for the guest %s", given,
 			string(n), strings.Join(ofGuest, ", "))
@@ -108,10 +108,6 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 
 // FindOrder is FindRequest, but also finds the id of a call at the gateway, or of an op.
 func (c *Client) FindOrder(ctx context.Context, given string) (op.Nonce, error) {
-	if !IsID(given) {
-		return c.findRequestOfGuest(ctx, given, ". To stop all of a guest's orders, including failed ones, use writ keep")
-	}
-
 	n, err := c.FindRequest(ctx, given)
 	if errors.Is(err, ErrUnknownID) {
 		if o, err := c.API().Order(ctx, BareID(given), ""); err == nil {
@@ -144,12 +140,20 @@ func (c *Client) OpenRequests(ctx context.Context) ([]requests.OpRequest, error)
 	}
 }
 
-// findRequestOfGuest returns a guest's only open request. A shutdown counts as part of the request that waits for it. If there is
-// no request, the error ends with the advice.
-func (c *Client) findRequestOfGuest(ctx context.Context, guest, advice string) (op.Nonce, error) {
+// findRequestOfGuest returns a guest's only open request.
+func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce, error) {
+	r, err := c.openRequestOf(ctx, guest)
+	if err == nil && r.Nonce == "" {
+		err = console.Usagef("%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests", guest, minPrefix)
+	}
+	return op.Nonce(r.Nonce), err
+}
+
+// openRequestOf returns a guest's only open request; zero if it has none. A shutdown counts as part of the request that waits for it.
+func (c *Client) openRequestOf(ctx context.Context, guest string) (found requests.OpRequest, _ error) {
 	open, err := c.OpenRequests(ctx)
 	if err != nil {
-		return "", err
+		return found, err
 	}
 
 	awaited := make(map[string]bool)
@@ -157,11 +161,10 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest, advice string) (
 		awaited[r.After] = true
 	}
 
-	var found op.Nonce
 	var choices []string
 	for _, r := range open {
 		if isForGuest(&r, guest) && !awaited[r.Nonce] {
-			found = op.Nonce(r.Nonce)
+			found = r
 			note := ""
 			if r.Standing != nil {
 				note = ", under a standing order, which needs no approval"
@@ -172,16 +175,10 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest, advice string) (
 		}
 	}
 
-	switch len(choices) {
-	case 1:
+	if len(choices) <= 1 {
 		return found, nil
-	case 0:
-		return "", console.Usagef(
-			"%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests%s",
-			guest, minPrefix, advice,
-		)
 	}
-	return "", console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
+	return requests.OpRequest{}, console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
 }
 
 // StatusText returns the status of an order in one line; empty if the service has sent none.

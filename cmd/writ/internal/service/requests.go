@@ -48,7 +48,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 			return guests.New(s.views.of(guests.View{}), s.Store).Streams(ctx, clock.System{}.Now())
 		},
 		Ended:     orderview.Reader(s.views.of(orderview.View{}), s.Store),
-		Attempted: ops.Attempted, Repeats: s.clients.Repeats,
+		Attempted: ops.Attempted, Unsuccessful: ops.Unsuccessful, Repeats: s.clients.Repeats,
 		InBin: s.views.bin.Current, Unfinished: s.unfinished, OpsIn: ops.InState,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back

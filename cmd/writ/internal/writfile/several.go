@@ -15,15 +15,16 @@ import (
 )
 
 // AllowSeveral makes --qemu and --lxc accept several guests, such as 105,107,110-115. Call it after Register.
-func (f *Flags) AllowSeveral(cmd *cobra.Command) { AllowVMIDLists(cmd, &f.QEMU, &f.LXC, &f.vmids) }
+func (f *Flags) AllowSeveral(cmd *cobra.Command) {
+	AllowVMIDList(cmd, "qemu", &f.QEMU, &f.vmids)
+	AllowVMIDList(cmd, "lxc", &f.LXC, &f.vmids)
+}
 
-// AllowVMIDLists makes a command's --qemu and --lxc accept lists and ranges. The flag's own variable gets the first VMID.
-func AllowVMIDLists(cmd *cobra.Command, qemu, lxc *int, all *[]int) {
-	for name, first := range map[string]*int{"qemu": qemu, "lxc": lxc} {
-		flag := cmd.Flags().Lookup(name)
-		flag.Value = &guestsFlag{first: first, all: all}
-		flag.Usage += ", or several: 105,107,110-115"
-	}
+// AllowVMIDList makes a command's flag accept lists and ranges. The flag's own variable gets the first VMID.
+func AllowVMIDList(cmd *cobra.Command, name string, first *int, all *[]int) {
+	flag := cmd.Flags().Lookup(name)
+	flag.Value = &guestsFlag{first: first, all: all}
+	flag.Usage += ", or several: 105,107,110-115"
 }
 
 // Intents returns an intent for each guest.

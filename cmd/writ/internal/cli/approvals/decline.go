@@ -2,6 +2,8 @@ package approvals
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -22,13 +24,15 @@ func newDeclineCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "decline ID...",
+		Use:   "decline ID|GUEST...",
 		Short: "Say no to requests, so that they never run",
 		Long: `Declines requests. They never run, even if people have approved them. A guest
 that waits for such a request is kept. Declining needs no key, and repeating
-it is safe. It also takes the id of a tool's delayed call, of an operation
-that writ hasn't sent to Proxmox VE yet, or of one that has failed without
-effect and could run again. If a tool has repeated that one, the repeat ends, too.
+it is safe. It also takes the id of a tool's call, or of an operation that
+hasn't succeeded. If a tool has repeated that one, the repeat ends, too.
+
+A guest's name or number stands for its one open request, and for its orders
+that are queued, running or can be repeated.
 
 Who may decline:
   - the people who hold the role that approves the request
@@ -38,11 +42,11 @@ Who may decline:
 Exit codes:
   0  all are declined
   1  the service can't be reached, doesn't know a request, or failed
-  2  the command line is wrong
+  2  the command line is wrong. If only a name is wrong, the others are still declined
   3  too late: the operation or its repeat has started. No other attempt will follow
   5  a request has already ended, or you may not decline it
   8  undecided: decline it again`,
-		Example: `  writ decline 6f1c9a0e
+		Example: `  writ decline web-1
   writ decline 6f1c9a0e 9b2f4c1d --reason 'still needed'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := apiclient.Insist(cmd.Context(), a.Console, notDeclined)
@@ -54,28 +58,7 @@ Exit codes:
 				return err
 			}
 
-			var nonces []op.Nonce // all are found first, so that a typo declines nothing
-			for _, arg := range args {
-				n, err := c.FindOrder(ctx, arg)
-				if err != nil {
-					return apiclient.WarnIfUnavailable(err, "The request wasn't declined, so "+notDeclined)
-				}
-				if !slices.Contains(nonces, n) {
-					nonces = append(nonces, n)
-				}
-			}
-
-			var all outcomes
-			for _, n := range nonces {
-				o := withdrawRequest(ctx, c, n, cmp.Or(reason, request.NoReason), "Decline it again to be certain.")
-				if o.Problem != nil && o.Problem.Reason == route.ScopeMissing {
-					o.Code = console.ExitRefused
-				}
-				if err := a.addOutcome(&all, o, declinedText); err != nil {
-					return err
-				}
-			}
-			return a.showOutcomes(all)
+			return a.decline(ctx, c, args, cmp.Or(reason, request.NoReason))
 		},
 	}
 
@@ -83,6 +66,71 @@ Exit codes:
 	f.CompleteRequests(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the requester and the record")
 	return cmd
+}
+
+// decline declines the orders that the arguments name. A wrong argument doesn't stop it, because the other orders would run.
+func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, reason string) error {
+	nonces, unfound := findToDecline(ctx, c, args)
+	if len(nonces) == 0 {
+		return apiclient.WarnIfUnavailable(unfound, "The request wasn't declined, so "+notDeclined)
+	}
+
+	var all outcomes
+	namesGuest := slices.ContainsFunc(args, func(arg string) bool { return !apiclient.IsID(arg) })
+	for _, n := range nonces {
+		o := withdrawRequest(ctx, c, n, reason, "Decline it again to be certain.")
+		if o.Problem != nil && o.Problem.Reason == route.ScopeMissing {
+			o.Code = console.ExitRefused
+		}
+		o.Order = n
+
+		if err := a.addOutcome(&all, o, declinedText); err != nil {
+			return err
+		}
+		if namesGuest && !a.JSON {
+			fmt.Fprintf(a.Out, "  order     %.8s\n", string(n))
+		}
+	}
+
+	if unfound == nil {
+		return a.showOutcomes(all)
+	}
+	return a.showIncomplete(all, unfound)
+}
+
+// findToDecline returns the orders that it has found, and an error for the other arguments.
+func findToDecline(ctx context.Context, c *apiclient.Client, args []string) (nonces []op.Nonce, unfound error) {
+	for _, arg := range args {
+		found, err := c.FindToDecline(ctx, arg)
+		unfound = errors.Join(unfound, err)
+
+		for _, n := range found {
+			if !slices.Contains(nonces, n) {
+				nonces = append(nonces, n)
+			}
+		}
+	}
+	return nonces, unfound
+}
+
+// showIncomplete ends a decline that hasn't found all of its orders. That failure decides the exit code.
+func (a *app) showIncomplete(all outcomes, unfound error) error {
+	failure := apiclient.Failure{Error: unfound.Error()}
+	switch {
+	case errors.As(unfound, new(*console.UsageError)):
+		failure.Code = console.ExitUsage
+	case errors.Is(unfound, apiclient.ErrUnknownID):
+		failure.Code = console.ExitFailed
+	default:
+		failure.Code = console.ExitTryAgain
+		failure.Error += "\nOther orders may still run. Decline them again, or by their ids."
+	}
+
+	all.Requests = slices.Insert(all.Requests, 0, requestOutcome{Failure: failure})
+	if !a.JSON {
+		fmt.Fprintln(console.SafeWriter{W: a.Err}, "Not declined:", failure.Error)
+	}
+	return a.showOutcomes(all)
 }
 
 func declinedText(w io.Writer, r *requests.OpRequest) {

@@ -24,7 +24,7 @@ func newKeepCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var guest guestFlags
 	var removal removalFlags
-	var vmids []int
+	var machines, containers []int
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "keep GUEST...",
@@ -33,7 +33,7 @@ func newKeepCmd(a *app) *cobra.Command {
 and stays switched off. No earlier writ can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
 If the guest doesn't wait, this only declines the calls and requests that could take its data,
-and the orders of the last 30 days that have failed without effect. Standing orders then stay valid,
+and the orders of the last 30 days that can be repeated. Standing orders then stay valid,
 and so do signed writ files that were never submitted.
 
 A guest that was restored from a backup made in the recycle bin has the bin's marks, but writ
@@ -61,8 +61,8 @@ Exit codes:
 				return err
 			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
 				return warnIfUnavailable(a.keepSeveral(ctx, f.NamingSudoer(), removal, args, reason))
-			case len(vmids) > 1:
-				return a.keepNumbered(ctx, f.NamingSudoer(), guest, vmids, reason)
+			case len(machines)+len(containers) > 1:
+				return a.keepNumbered(ctx, f.NamingSudoer(), machines, containers, reason)
 			case len(args) == 0 && guest == (guestFlags{}):
 				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
 			}
@@ -77,7 +77,8 @@ Exit codes:
 
 	f.Register(cmd)
 	guest.register(cmd)
-	writfile.AllowVMIDLists(cmd, &guest.qemu, &guest.lxc, &vmids)
+	writfile.AllowVMIDList(cmd, "qemu", &guest.qemu, &machines)
+	writfile.AllowVMIDList(cmd, "lxc", &guest.lxc, &containers)
 	removal.register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
 	return cmd

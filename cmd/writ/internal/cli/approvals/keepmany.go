@@ -171,15 +171,19 @@ func expandVMIDLists(args []string, waiting []writfile.NamedGuest) (names []stri
 	return names
 }
 
-// keepNumbered keeps the guests that --qemu or --lxc lists.
-func (a *app) keepNumbered(ctx context.Context, service apiclient.Flags, f guestFlags, vmids []int, reason string) error {
-	c, first, err := f.open(ctx, service, nil)
+// keepNumbered keeps the guests that --qemu and --lxc list.
+func (a *app) keepNumbered(ctx context.Context, service apiclient.Flags, machines, containers []int, reason string) error {
+	c, err := service.Open()
 	if err != nil {
 		return err
 	}
-	guests := make([]keepTarget, len(vmids))
-	for i, vmid := range vmids {
-		guests[i].Guest = op.Guest{Type: first.Type, VMID: vmid}
+
+	var guests []keepTarget
+	for _, vmid := range machines {
+		guests = append(guests, keepTarget{Guest: op.Guest{Type: op.QEMU, VMID: vmid}})
+	}
+	for _, vmid := range containers {
+		guests = append(guests, keepTarget{Guest: op.Guest{Type: op.LXC, VMID: vmid}})
 	}
 	return a.keepAll(ctx, c, guests, reason)
 }

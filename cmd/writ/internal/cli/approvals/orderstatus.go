@@ -137,7 +137,9 @@ func orderStatusText(w io.Writer, s *request.Status) {
 
 	row("order", fmt.Sprintf("%s of %s", s.Class, apiclient.TargetText(ops.TargetOf(s.Target), s.Name)), s.Class != "")
 	row("status", apiclient.StatusText(s), true)
-	row("late no", fmt.Sprint(s.LateNo), s.LateNo != nil)
+	for _, no := range s.EachLateNo() {
+		row("late no", no.String(), true)
+	}
 	row("since", console.Time(s.WaitingSince), !s.WaitingSince.IsZero())
 	row("what helps", s.Remedy, !s.IsOver())
 	row("CAREFUL", s.Remedy, s.IsOver())

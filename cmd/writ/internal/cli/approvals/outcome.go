@@ -20,6 +20,8 @@ import (
 // A requestOutcome is the output of commands that change a request.
 type requestOutcome struct {
 	Request *requests.OpRequest `json:"request,omitempty"`
+	// Order is only set by a decline, which may have found it by its guest.
+	Order op.Nonce `json:"order,omitempty"`
 	// Safe is only set by a keep: no earlier order can destroy the guest any more.
 	Safe *bool `json:"safe,omitempty"`
 	apiclient.Failure

@@ -61,8 +61,10 @@ func opText(w io.Writer, o ops.Op) {
 	if o.Status != nil && o.Status.Word() != o.State {
 		row("status", apiclient.StatusText(o.Status))
 	}
-	if o.Status != nil && o.Status.LateNo != nil {
-		row("late no", o.Status.LateNo.String())
+	if o.Status != nil {
+		for _, no := range o.Status.EachLateNo() {
+			row("late no", no.String())
+		}
 	}
 	row("state", fmt.Sprintf("%s since %s", o.State, console.ExactTime(o.Since)))
 	row("what", cmp.Or(console.OneLine(o.Title), o.Class))
