@@ -2,12 +2,15 @@ package simulation_test
 
 import (
 	"context"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
@@ -30,6 +33,7 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			return err
 		},
 		OnGuest: p.opsOnGuest, Clock: p, Random: p.draw, CheckSpace: func() error { return nil },
+		Unfinished: p.pending, Attempted: p.attempted, Unsuccessful: p.unsuccessful, OpsIn: p.opsIn,
 		StandingOrders: p.standingOrders,
 		Frozen:         func(context.Context) error { return s.requests.frozen },
 	}))
@@ -62,8 +66,30 @@ func (l openRequests) Open(ctx context.Context) (open []op.Nonce, err error) {
 }
 
 func (l openRequests) List(ctx context.Context, _ string, q request.Query, _ eventstore.Position) (open []op.Nonce, _ string, err error) {
+	if q.Guest != "" {
+		all, err := l.ofGuest(ctx, q.Guest)
+		return all, "", err
+	}
+
 	open, err = l.Open(ctx)
 	return open[:min(len(open), q.Limit)], "", err
+}
+
+// ofGuest lists the requests for a VMID as the service does: open ones first, then the newest.
+func (l openRequests) ofGuest(ctx context.Context, vmid string) ([]op.Nonce, error) {
+	var open, ended []op.Nonce
+	err := store{l.by.copy, l.by}.read(ctx, "a guest's requests", func() {
+		for _, o := range slices.Backward(l.by.sim.requests.all) {
+			switch {
+			case o.lost || strconv.Itoa(o.vmid) != vmid:
+			case o.ended:
+				ended = append(ended, o.nonce)
+			default:
+				open = append(open, o.nonce)
+			}
+		}
+	})
+	return append(open, ended...), err
 }
 
 // guestsInCare lists no more guests than it must.
@@ -88,6 +114,44 @@ func (p *process) opsOnGuest(ctx context.Context, vmid int, _ time.Time) (found 
 		}
 	})
 	return found, err
+}
+
+// listOps is the service's list of ops, newest first. That list takes the target of an unclaimed op from its request.
+func (p *process) listOps(ctx context.Context, since time.Time, wanted func(op.State, request.Status) bool) (found []op.Nonce, err error) {
+	err = store{p.copy, p}.read(ctx, "the list of ops", func() {
+		ctx, ledger := context.WithoutCancel(ctx), p.copy.memory
+		for _, n := range slices.Backward(p.copy.nonces) {
+			in := request.Streams{Op: must(journal.LoadOp(ctx, ledger, ledger.LedgerID(), n))}
+			began := in.Op.Since
+			if in.Op.Started != nil {
+				began = in.Op.Started.At
+			} else {
+				in.Request = must(request.Load(ctx, ledger, n))
+			}
+
+			if !began.Before(since) && wanted(in.Op.State, request.StatusOf(in, nil, began)) {
+				found = append(found, n)
+			}
+		}
+	})
+	return found, err
+}
+
+func (p *process) attempted(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
+	return p.listOps(ctx, since, func(state op.State, s request.Status) bool { return !state.Final() && s.Target.Owner() == vmid })
+}
+
+func (p *process) unsuccessful(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error) {
+	return p.listOps(ctx, since, func(state op.State, s request.Status) bool {
+		isOnGuest := s.Target.Guest != nil && (s.Name == guest || strconv.Itoa(s.Target.Owner()) == guest)
+		return state != op.StateSucceeded && isOnGuest
+	})
+}
+
+func (p *process) opsIn(ctx context.Context, wanted op.State, vmid int, since time.Time) ([]op.Nonce, error) {
+	return p.listOps(ctx, since, func(state op.State, s request.Status) bool {
+		return state == wanted && s.Target.Guest != nil && s.Target.Owner() == vmid
+	})
 }
 
 // doze prolongs the waits of a process while nothing happens, so that days pass quickly. stir ends that.
