@@ -1,6 +1,7 @@
 // Groups the story of an operation by attempt.
 
 import { element } from './element.js';
+import { lateNoText } from './lateno.js';
 import { story, storyOf } from './story.js';
 import { dayText, time } from './time.js';
 
@@ -45,17 +46,35 @@ function timing(events) {
 }
 
 /**
+ * addLateNo inserts a no after the last line that isn't newer.
+ * @param {{at: string, key?: string, text?: string, colour?: string}[][]} groups the lines of each attempt
+ * @param {import('./lateno.js').LateNo} no
+ */
+function addLateNo(groups, no) {
+  /** @param {{at: string}} line */
+  const isEarlier = line => Date.parse(line.at) <= Date.parse(no.at);
+
+  const lines = groups.findLast(group => group.some(isEarlier)) ?? groups[0];
+  lines?.splice(lines.findLastIndex(isEarlier) + 1, 0, { at: no.at, key: `no ${no.by}`, text: lateNoText(no), colour: 'look' });
+}
+
+/**
  * storyByAttempt shows what has led to an operation, and then each of its attempts.
  * @param {{at: string}[]} before the lines of its request
  * @param {OpEvent[]} events
  * @param {boolean} kept whether its end has kept a guest
+ * @param {import('./lateno.js').LateNo[]} [noes]
  */
-export function storyByAttempt(before, events, kept) {
-  const days = new Set([...before, ...events].map(({ at }) => dayText(new Date(at))));
+export function storyByAttempt(before, events, kept, noes = []) {
+  const days = new Set([...before, ...events, ...noes].map(({ at }) => dayText(new Date(at))));
   const dated = days.size > 1;
 
-  const attempts = byAttempt(events).map(({ number, events: own }) => element('div', { key: `from ${own[0].revision}`, class: 'attempt' },
+  const groups = byAttempt(events);
+  const lines = groups.map(group => storyOf(group.events, kept));
+  for (const no of noes) addLateNo(lines, no);
+
+  const attempts = groups.map(({ number, events: own }, i) => element('div', { key: `from ${own[0].revision}`, class: 'attempt' },
     number > 0 && element('h3', {}, `Attempt ${number} `, element('small', {}, timing(own))),
-    story(storyOf(own, kept), dated)));
+    story(lines[i], dated)));
   return [story(before, dated), attempts];
 }

@@ -3,6 +3,7 @@
 import { insisting, textOf } from './api.js';
 import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
+import { reachOfNo } from './lateno.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
@@ -14,8 +15,11 @@ export function missingText({ status, missing, signed, needed }) {
   return lacksApproval({ status, missing }) ? `${n}\u00a0approval${n === 1 ? '' : 's'} missing` : '';
 }
 
-// isLeaving reports whether the guest is being kept or destroyed, so that it is too late for another decision.
+// isLeaving reports whether the guest is being kept or destroyed.
 export const isLeaving = g => ['leaving', 'destroying', 'gone'].includes(guestState(g));
+
+// takesKeep reports whether a keep can still do something. During a destroy, it at least bars further attempts.
+const takesKeep = g => !isLeaving(g) || guestState(g) === 'destroying';
 
 // isMoving reports whether the guest's state is about to change without people.
 export const isMoving = g => isLeaving(g) || guestState(g) === 'entering';
@@ -112,14 +116,14 @@ export function keeper({ session, signal }, draw, look) {
 
   return {
     button: g =>
-      !isLeaving(g) && mayWithdraw(g, session) &&
+      takesKeep(g) && mayWithdraw(g, session) &&
         element('button', {
           type: 'button', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`, onclick: () => keep(g),
         },
           icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
     // bursts has a button for each group of guests that were removed together.
     bursts: guests => element('div', { class: 'bursts', key: 'bursts' },
-      burstsOf(guests.filter(g => !isLeaving(g) && mayWithdraw(g, session))).map(burstButton)),
+      burstsOf(guests.filter(g => takesKeep(g) && mayWithdraw(g, session))).map(burstButton)),
     // said shows what became of the guests.
     said: () => element('p', { role: 'status', key: 'said', hidden: !said }, said),
   };
@@ -178,7 +182,7 @@ export function requester({ get, post, go, session, signal }, draw) {
 
 // stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` and `again` are buttons.
 export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
-  const state = guestState(g);
+  const state = guestState(g), reach = reachOfNo(g.status);
   const title = {
     entering: 'It is on its way into the recycle bin',
     waiting: holdText(g) ? 'It stays in the recycle bin for now' : ['In the recycle bin until ', time(runsAt(g), 'within')],
@@ -191,7 +195,8 @@ export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
   return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),
     more && element('p', {}, more),
-    !isLeaving(g) && (keep || again) && element('p', { class: 'buttons' }, keep, keep && again && ' ', again)));
+    reach && keep && element('p', {}, `${reach.title}.`),
+    takesKeep(g) && (keep || again) && element('p', { class: 'buttons' }, keep, keep && again && ' ', again)));
 }
 
 const maxObjections = 3;

@@ -77,6 +77,7 @@ export function newsText(op, unknown = false) {
     succeeded: `${what} was ${how}`,
     voided: `${orderText(op)}: ${endOf(op).news}`,
     approved: `${what} will be ${how}`,
+    started: `${what} is about to be ${how}`,
     failed: { none: `${what} was not ${how}`, partial: `${what} was only partly ${how}` }[op.effect] ?? `${what} was ${how}, with errors`,
   }[op.state] ?? `${what} is being ${how}`;
 }

@@ -4,6 +4,7 @@ import { textOf } from '../api.js';
 import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
+import { reachOfNo } from '../lateno.js';
 import { fromBase64 } from '../order/bytes.js';
 import { readOrder } from '../order/document.js';
 import { mayDestroyNow } from '../order/signing.js';
@@ -159,11 +160,12 @@ const noBackup = () => element('small', { class: 'look' }, element('span', { cla
 
 // dayOf says when a guest is destroyed, and what is missing for that.
 function dayOf(g) {
-  const why = element('small', {}, guestWhy(guestState(g), g.why));
+  const why = element('small', {}, guestWhy(guestState(g), g.why)), reach = reachOfNo(g.status);
   if (holdText(g)) return [stateText('look', holdText(g)), g.why && why];
   switch (guestState(g)) {
     case 'leaving': return ['Never, because it was kept', why];
-    case 'destroying': case 'gone': return g.outcome_unknown ? stateText('look', 'Unknown') : stateText('harm', 'Now');
+    case 'destroying': case 'gone':
+      return [g.outcome_unknown ? stateText('look', 'Unknown') : stateText('harm', 'Now'), reach && element('small', {}, reach.title)];
     case 'stranded': return [stateText('look', 'No: it is stranded'), why];
     case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];
   }

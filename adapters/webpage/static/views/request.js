@@ -92,7 +92,7 @@ export async function show(place, [nonce], context) {
     const first = shutdown?.order.signed && shutdown.order;
     const inBin = stay && (deciding && declines()
       ? stayNote({ ...stay, why: stay.why || 'If you decline, it is kept' }, undefined, again.button(stay), { countsApprovals: false })
-      : stayNote(stay, keep.button(stay), again.button(stay), { countsApprovals: false }));
+      : stayNote(stay, request.status?.phase !== 'running' && keep.button(stay), again.button(stay), { countsApprovals: false }));
     renew(place,
       element('div', { class: open ? 'column request' : 'column', key: 'column' },
         element('header', { class: 'head' }, open && hasNoUndo(order) && noUndoBand(', no undo'),
@@ -105,7 +105,7 @@ export async function show(place, [nonce], context) {
         !deciding && inBin,
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
         again.said(),
-        open && keep.said(),
+        keep.said(),
         order.signed && orderFrame(order, { label, seals: !open && seals(request), decided: !open }),
         first && element('section', { key: 'shutdown' }, orderFrame(first, { label: 'This comes first', decided: !open })),
         open && [
