@@ -82,7 +82,7 @@ func TestDeclineByNameEndsAllOrdersDespiteABadName(t *testing.T) {
 		run(w, "decline typo shop", 2, fmt.Sprintf("order     %.8s", string(failed)))
 
 		for _, n := range []op.Nonce{failed, open} {
-			run(w, "status "+string(n), 0, "declined by")
+			run(w, "status "+string(n), 5, "declined by")
 		}
 	})
 }
@@ -220,8 +220,8 @@ func TestLateNoesAreObjections(t *testing.T) {
 		release()
 		voidAs(w, "dave", first.Nonce)
 
-		run(w, "status "+string(first.Nonce), 0, "carol said no while it was running, too late")
-		run(w, "status "+string(first.Nonce), 0, "dave said no after it had ended")
+		run(w, "status "+string(first.Nonce), 7, "carol said no while it was running, too late")
+		run(w, "status "+string(first.Nonce), 7, "dave said no after it had ended")
 		run(w, "audit why "+string(first.Nonce), 0, "dave said no after the order had ended")
 
 		second := askRemoval(w, op.QEMU, 200)
@@ -262,7 +262,7 @@ func TestLateNoIsNoExceptionIfTheAttemptHadNoEffect(t *testing.T) {
 		voidAs(w, "carol", r.Nonce)
 		release()
 
-		run(w, "status "+string(r.Nonce), 0, "carol said no while it was running, so it won't be tried again")
+		run(w, "status "+string(r.Nonce), 5, "carol said no while it was running, so it won't be tried again")
 		if got := exceptionTexts(w, period.LateNo); len(got) > 0 {
 			t.Errorf("got %q", got)
 		}

@@ -156,7 +156,7 @@ func TestPeriodReportHasDatesGuestsPeopleAndExceptions(t *testing.T) {
 	h := handInWithChanges(t, r.memory, []string{shellChange("a", "23", "alice@pve", "termproxy")}, period.Scope{})
 	golden.Compare(t, "testdata/period.txt", []byte(h.text))
 	golden.Compare(t, "testdata/period.csv", []byte(h.csv))
-	if !h.Audit.Sound || !strings.Contains(h.text, "None in this report: approved after a person said no; skipped waits.") ||
+	if !h.Audit.Sound || !strings.Contains(h.text, "in this report: approved after a person said no; a person said no too late; skipped waits.") ||
 		h.Alarms() != h.Audit.Alarms.Count {
 		t.Errorf("want a sound record with every other kind of exception, and the audit's alarms; findings %+v", h.Audit.Findings)
 	}
