@@ -13,6 +13,7 @@ import (
 var unwired = map[string]string{
 	"Repeats":    "there is no gateway, so no client has a record of calls; e2e/installations plays repeats",
 	"Detacher":   "only the gateway detaches disks",
+	"Rollbacks":  "they only correct answers, which e2e/installations compares with the host",
 	"ReadMarks":  "no other installation marks guests",
 	"Ended":      "it only spares lists from folding streams",
 	"InBin":      "it only spares removals from reading the host",
