@@ -1,125 +1,285 @@
-# Checks one op of an export without writ. It needs jq, ssh-keygen, sha256sum, base64 and xxd. Run it in an empty folder:
+#!/bin/sh
+# Checks one op of an export without writ. It needs jq, ssh-keygen, sha256sum, base64 and xxd, and OpenSSL 3 for keys of the format
+# raw. Run it in an empty folder:
 #
 #   EXPORT=../ledger.ndjson NONCE=9c6da855 sh check-op.sh
 #
-# It stops at the first check that fails. The comments say what you have to compare yourself.
+# It stops at the first check that fails, or that it can't make. Its last line is the verdict, and names what you must compare:
+#
+# * The policy isn't signed, so compare it with the one that you know.
+# * In the role, read the holders, the quorum, whether the requester counts, and the rule that grants the target by the op's facts.
+#   With off_web, count the signers whose key is no passkey.
+# * The keys' limits are not_before, not_after and revoked_at. writ also refuses rsa-sha2-256, which ssh-keygen accepts.
+# * A passkey's origin must be one of the key's origins in the policy, by default https:// and its host. crossOrigin must not be true.
+# * An unsigned op needs a rule in the policy's section benign for submitted_by, the class and the target. The recycle bin's own
+#   ops need none: they belong to the request with the same set_aside.
+#
+# shellcheck disable=SC2016 # the variables in single quotes are jq's
 set -eu
 
-# 1. Take the op's events out of the export, with the exact bytes of each.
-LEDGER=$(head -n 1 "$EXPORT" | jq -r .ledger)
-NONCE=$(jq -r --arg s "op-$NONCE" '.stream // "" | select(startswith($s))[3:]' "$EXPORT" | sort -u)
-test "$(echo "$NONCE" | wc -w)" -eq 1
-jq -c --arg s "op-$NONCE" 'select(.stream == $s)' "$EXPORT" > op.ndjson
-while read -r line; do
-  r=$(printf '%s' "$line" | jq -r .revision)
-  printf '%s' "$line" | jq -r .data | base64 -d > "$r.data.json"
-  printf '%s' "$line" | jq -r .metadata | base64 -d > "$r.meta.json"
-done < op.ndjson
-jq -r '"\(.revision)  \(.type)  at \(.data | @base64d | fromjson.at)"' op.ndjson
+claim='EXPORT and NONCE are set'
+remains=
+trap 'printf "\nFAILED: could not confirm that %s.\n" "$claim"; exit 1' EXIT
+: "$EXPORT" "$NONCE"
 
-# 2. The document that was signed. Its digest must be the one on record, and it must say what was claimed, for this ledger. After
-# an accepted rollback the ledger has a new audience: the stream ledger names it.
-jq -r .envelope 0.data.json | base64 -d > envelope.json
-jq -r .payload envelope.json | base64 -d > document.json
-test "$(sha256sum < document.json | cut -c 1-64)" = "$(jq -r .payload_sha256 0.data.json)"
-test "$(jq -r .nonce document.json)" = "$NONCE"
-test "$(jq -r .audience document.json)" = "$(jq -r .agent 0.data.json)/$LEDGER"
-jq -e --slurpfile d document.json '
-  .intent.class == $d[0].class and .intent.target == $d[0].target and .intent.params == $d[0].params' 0.data.json
-jq . document.json
+# remind adds something to the verdict, once.
+remind() {
+  case $remains in
+    *"$1"*) ;;
+    *) remains="${remains:+$remains; }$1" ;;
+  esac
+}
 
-# 3. Its validity at the time of the claim (whole seconds are enough).
-jq -e --slurpfile d document.json '
-  .at[0:19] >= $d[0].not_before[0:19] and .at[0:19] < $d[0].expires_at[0:19]' 0.data.json
+# holds fails unless a condition is true. $e is the current event, $d the op's document, and $s what was signed last.
+holds() {
+  jq -en --slurpfile e "$event" --slurpfile d document.json --slurpfile s signed.json \
+    --arg nonce "$NONCE" --arg audience "$audience" --arg digest "$digest" \
+    "\$e[0] as \$e | \$d[0] as \$d | \$s[0] as \$s | $1" > /dev/null
+}
 
-# 4. The policy that decided, and who may sign under it. Its serial is its revision plus one.
-SERIAL=$(jq .policy_serial 0.data.json)
-jq -c --argjson r "$((SERIAL - 1))" 'select(.stream == "policy" and .revision == $r)' "$EXPORT" |
-  jq -r .data | base64 -d > policy.json
-test "$(jq .serial policy.json)" = "$SERIAL"
-jq --arg role "$(jq -r .role document.json)" '.policy.roles[$role]' policy.json
-jq -r '.policy.people | to_entries[] | .key as $who | .value.keys[] | select(.format != "raw") | "\($who) \(.key)"' \
-  policy.json > allowed_signers
-
-# Read the role: its holders, the quorum of distinct people, whether the requester counts, and the rule of allow that grants the
-# target by the facts in 0.data.json. ssh-keygen doesn't check each key's not_before, not_after and revoked_at. Compare the whole
-# policy with the one that you know, because it isn't signed.
-
-# 5. The signatures. What was signed is the DSSE encoding of the document.
-TYPE=application/vnd.writ.op.v1+json
-test "$(jq -r .payloadType envelope.json)" = "$TYPE"
-{ printf 'DSSEv1 %d %s %d ' "${#TYPE}" "$TYPE" "$(wc -c < document.json)"; cat document.json; } > signed.bytes
-: > signers
-i=0
-while [ "$i" -lt "$(jq '.signatures | length' envelope.json)" ]; do
-  {
-    echo '-----BEGIN SSH SIGNATURE-----'
-    jq -r ".signatures[$i].sig" envelope.json | fold -w 70
-    echo '-----END SSH SIGNATURE-----'
-  } > "$i.sig"
-  bytes=signed.bytes namespace=writ-op@v1
-  if jq -e ".signatures[$i].batch" envelope.json > batch.txt; then
-    # Signed together with others: the signature is over a list of digests, which must hold this document's.
-    jq -r . batch.txt | base64 -d > batch.json
-    jq -e --arg sum "$(sha256sum < document.json | cut -c 1-64)" '.documents | index($sum) != null' batch.json
-    list=application/vnd.writ.batch.v1+json
-    { printf 'DSSEv1 %d %s %d ' "${#list}" "$list" "$(wc -c < batch.json)"; cat batch.json; } > batch.bytes
-    bytes=batch.bytes namespace=writ-batch@v1
-  fi
-  who=$(ssh-keygen -Y find-principals -f allowed_signers -s "$i.sig")
-  ssh-keygen -Y verify -f allowed_signers -I "$who" -n "$namespace" -s "$i.sig" < "$bytes"
-  echo "$who" >> signers
-  i=$((i + 1))
-done
-jq -r '.signers[].person' 0.data.json | sort > recorded_signers
-sort -u signers | comm -13 - recorded_signers > not_signed
-test ! -s not_signed
-
-# This works for Ed25519, RSA, ECDSA and FIDO keys. For RSA keys, ssh-keygen also accepts rsa-sha2-256, which writ refuses. For keys of
-# format raw (plain Ed25519) use openssl pkeyutl -verify -rawin over $bytes instead.
-
-# For a passkey (format webauthn), ssh-keygen doesn't check the page, which the browser names inside the signature. Its origin
-# must be one of the key's origins in the policy (if there are none, https:// followed by the passkey's host), and crossOrigin
-# must not be true:
-#   jq -r '.signatures[0].sig' envelope.json | base64 -d | grep -a -o '{"type":"webauthn.get".*}'
-
-# If the role has off_web, count the signers whose key has another format.
-
-# 6. The announcement. It shows the call that was sent. The target, as it was right before, must be what the signers expected.
-jq -r '"\(.request.method) \(.request.path)?\(.request.query // "") to \(.node) as \(.credential)"' 1.data.json
-jq -e --slurpfile d document.json '
-  .observed.smbios_uuid == $d[0].expect.smbios_uuid and
-  (.observed.vmgenid // "") == ($d[0].expect.vmgenid // "") and
-  (.observed.volumes // [] | sort) == ($d[0].expect.volumes // [] | sort) and
-  .observed.vmid == $d[0].target.guest.vmid' 1.data.json
-
-# This is for a virtual machine. For a container, compare hostname, MACs, volumes, and the digest or writ_id. For other classes,
-# also compare snapshot, archive, volume, pool or disk. Each has the same name in expect and in observed.
-
-# An unsigned op (keyless) has no envelope, so skip steps 2, 3 and 5. Its digest is that of the intent (jq -cj .intent 0.data.json
-# | sha256sum). In step 4, the section benign of the policy must name submitted_by, the class and the target.
-
-# 7. The chain, over every event of the op. Before each field comes its length, as eight bytes.
+sum() { sha256sum | cut -c 1-64; }
 be64() { printf '%016x' "$1" | xxd -r -p; }
 field() { be64 "$(wc -c < "$1")"; cat "$1"; }
-printf '%s' "$LEDGER" > f.ledger
-printf '%s' "op-$NONCE" > f.stream
-head -c 32 /dev/zero > f.chain
-r=0
-while [ -e "$r.data.json" ]; do
-  be64 "$r" > f.revision
-  jq -rj --argjson r "$r" 'select(.revision == $r).type' op.ndjson > f.type
+text() { be64 "${#1}"; printf '%s' "$1"; }
+dsse() { printf 'DSSEv1 %d %s %d ' "${#1}" "$1" "$(wc -c < "$2")"; cat "$2"; }
+
+# earlier prints the data of a stream's events of one type, up to the current event.
+earlier() {
+  jq -c --arg s "$1" --arg t "$2" --argjson p "$position" \
+    'select(.stream == $s and .type == $t and .position < $p) | .data | @base64d | fromjson' context.ndjson
+}
+
+# The chain binds each event to its place and to all before it. Before each field comes its length, as eight bytes.
+check_chain() {
+  claim="the chain holds at revision $r"
+  test "$revision" = "$r"
   {
     printf 'writ-chain-v1'
-    for f in f.ledger f.stream f.revision f.type "$r.data.json" f.chain; do field "$f"; done
-  } | sha256sum | cut -c 1-64 > computed
-  jq -r .chain "$r.meta.json" > recorded
+    text "$ledger"
+    text "op-$NONCE"
+    be64 8
+    be64 "$r"
+    text "$type"
+    field "$event"
+    field chain
+  } | sum > computed
+  printf '%s\n' "$recorded_chain" > recorded
   cmp computed recorded
-  echo "revision $r: the chain holds"
-  xxd -r -p computed > f.chain
-  r=$((r + 1))
-done
-test "$r" -eq "$(wc -l < op.ndjson)"
 
-# 8. How it ended, and by which evidence.
-jq '{exit_status, kind, effect, message, evidence, residue} | with_entries(select(.value != null))' "$((r - 1)).data.json"
+  xxd -r -p computed > chain
+  echo "revision $r: the chain holds"
+}
+
+# After an accepted rollback, its audience replaces the ledger's id.
+find_audience() {
+  restored=$(earlier ledger RollbackAccepted | jq -r .audience | tail -n 1)
+  audience=$(jq -r .agent "$event")/${restored:-$ledger}
+  test -z "$restored" || remind 'the accepted rollback'
+}
+
+# load_policy finds the policy that a decision names. $1 is the decision's file.
+load_policy() {
+  claim="the policy of revision $r is on record"
+  earlier policy PolicyLoaded | jq --slurpfile by "$1" 'select(.serial == $by[0].policy_serial)' > policy.json
+  test -s policy.json
+
+  jq -r '.policy.people // {} | to_entries[] | .key as $who | .value.keys[]? | "\(.format) \($who) \(.key)"' policy.json > keys
+  grep -v '^raw ' keys | cut -d ' ' -f 2- > allowed_signers
+  remind 'the policy'
+}
+
+# verify_raw and verify_ssh check the file signature over signed.bytes, and add its person to the file signers.
+verify_raw() {
+  while read -r format who _ key _; do
+    test "$format" = raw || continue
+    { echo 302a300506032b6570032100 | xxd -r -p; printf '%s' "$key" | base64 -d | tail -c 32; } > key.der # Ed25519 in DER
+    if openssl pkeyutl -verify -pubin -keyform DER -inkey key.der -rawin -in signed.bytes -sigfile signature > /dev/null; then
+      printf 'Good raw signature for %s\n' "$who"
+      printf '%s\n' "$who" >> signers
+      return
+    fi
+  done < keys
+  return 1
+}
+
+verify_ssh() {
+  { echo '-----BEGIN SSH SIGNATURE-----'; base64 < signature; echo '-----END SSH SIGNATURE-----'; } > signature.txt
+  who=$(ssh-keygen -Y find-principals -f allowed_signers -s signature.txt)
+  ssh-keygen -Y verify -f allowed_signers -I "$who" -n "writ-$kind@v1" -s signature.txt < signed.bytes
+  printf '%s\n' "$who" >> signers
+
+  if grep -a -o '{"type":"webauthn.get".*}' signature; then
+    remind "each passkey's origin"
+  fi
+}
+
+# check_envelope verifies envelope.json, and leaves its payload in signed.json. $1 is its kind, and $2 the file of the decision.
+check_envelope() {
+  load_policy "$2"
+
+  claim="every signature for revision $r is valid, and made with a key of the policy"
+  test "$(jq -r .payloadType envelope.json)" = "application/vnd.writ.$1.v1+json"
+  jq -r .payload envelope.json | base64 -d > signed.json
+  jq -r '.signatures[] | [.sig, .batch] | @tsv' envelope.json > signatures
+  : > signers
+  while read -r sig batch; do
+    kind=$1 payload=signed.json
+    if [ -n "$batch" ]; then # it signs a list of digests, which must include this document's
+      kind=batch payload=batch.json
+      printf '%s' "$batch" | base64 -d > batch.json
+      test "$(jq --arg sum "$(sum < signed.json)" 'any(.documents[]; . == $sum)' batch.json)" = true
+    fi
+
+    dsse "application/vnd.writ.$kind.v1+json" "$payload" > signed.bytes
+    printf '%s' "$sig" | base64 -d > signature
+    if [ "$(wc -c < signature)" -eq 64 ]; then verify_raw; else verify_ssh; fi
+  done < signatures
+
+  claim="the signers of revision $r have signed, for this ledger"
+  jq -e --rawfile valid signers '[.signers[].person] | length > 0 and . - ($valid | split("\n"))[:-1] == []' "$2" > /dev/null
+  holds '$s.audience == $audience'
+
+  jq --slurpfile s signed.json '{signed: $s[0], role: .policy.roles[$s[0].role]}' policy.json
+  remind "the role's quorum and rules"
+  remind "the keys' limits"
+}
+
+check_unsigned() {
+  claim="the unsigned op of revision $r has a harmless class"
+  jq -cj .intent "$event" > document.json
+  digest=$(sum < document.json)
+  holds '$e.payload_sha256 == $digest and ($d.class | IN(
+    "guest-start", "guest-resume", "snapshot-create", "backup-create", "guest-set-aside", "guest-keep", "backup-protect"))'
+
+  load_policy "$event"
+  remind 'the rule or request that allows this UNSIGNED op'
+}
+
+# Under a standing order, the op's own envelope is unsigned. People have signed the standing order.
+check_standing() {
+  claim="the standing order of revision $r is on record, and has counted this op"
+  earlier "standing-$order" StandingUsed | jq -r .document_sha256 | grep -x "$digest" > /dev/null
+  earlier "standing-$order" StandingMade | jq -r .envelope | base64 -d > envelope.json
+  test -s envelope.json
+
+  check_envelope standing "$event"
+  claim="revision $r names the standing order that people have signed"
+  holds '$s.nonce == $d.standing_order and $s.nonce == $e.standing.order'
+
+  jq '{ordered: .}' document.json
+  remind "the standing order's terms, and any void or freeze of it"
+}
+
+check_claim() {
+  claim="revision $r claims what its document says, while that is valid"
+  find_audience
+  jq -r .envelope "$event" | base64 -d > envelope.json
+  jq -r .payload envelope.json | base64 -d > document.json
+  digest=$(sum < document.json)
+  holds '$e.payload_sha256 == $digest and $d.nonce == $nonce and $d.audience == $audience and
+    $e.intent == ($d | {class, target, params}) and $e.role == $d.role and
+    $e.at[0:19] >= $d.not_before[0:19] and $e.at[0:19] < $d.expires_at[0:19]'
+
+  order=$(jq -r '.standing_order // ""' document.json)
+  if [ -n "$order" ]; then check_standing; else check_envelope op "$event"; fi
+
+  if holds '$d.set_aside'; then
+    remind "the guest's time in the recycle bin"
+  fi
+}
+
+# The target, as it was right before the call, must be what the document expects. An unknown expectation fails.
+check_launch() {
+  jq -r '"\(.request.method) \(.request.path)?\(.request.query // "") to \(.node) as \(.credential)"' "$event"
+  remind 'the call'
+
+  claim="the target of revision $r is the one that was ordered"
+  holds '$e.observed as $o | $d.target as $t | $o.found and
+    if $t.guest then $t.guest == ($o | {type, vmid}) else $t.node == $o.node end and
+    ($t.volume | IN(null, $o.volume.id)) and ($t.disk | IN(null, $o.disk.path)) and
+    all($t.pool // {} | to_entries[]; .value == $o.pool[.key]) and
+    ($t | keys) - ["node", "guest", "volume", "disk", "pool"] == []'
+  test "$keyless" = false || return 0
+
+  holds '$e.observed as $o | $d.expect as $x |
+    def within($seen): all(to_entries[]; .value == $seen[.key]);
+    # On a backup server, notes change the size of a finished backup.
+    def volume($seen): (.ctime // 0) == ($seen.ctime // 0) and
+      (.size == $seen.size or (.size > 1 and $seen.size > 1 and ($seen.id | test(":backup/(vm|ct)/"))));
+    def started: ($o.node_time // ($e.at[0:19] + "Z" | fromdate)) - ($o.uptime // 0);
+    def met($key):
+      if $key == "digest" then . == $o.digest or ($x.uid == null and $o.uid != null and . == $o.digest_before_uid)
+      elif $key == "run" then (.started - started | fabs) <= 90 and (.pid == null or $o.pid == null or .pid == $o.pid)
+      elif $key == "snapshot" then within($o.snapshot) and $o.snapshot.name == $d.params.snapshot
+      elif $key == "archive" then volume($o.archive) and $o.archive.id == $d.params.archive
+      elif $key == "volume" then volume($o.volume)
+      elif type == "object" then within($o[$key])
+      else . == $o[$key] or (IN([], 0) and $o[$key] == null) end;
+    def identity: [.smbios_uuid, .vmgenid, .volumes // []];
+
+    all($x // {} | to_entries[]; .key as $key | .value | met($key)) and
+    ($d.target.guest == null or ($x | identity) == ($o | identity))'
+}
+
+# If people have settled the outcome, they have signed it.
+check_end() {
+  jq '{exit_status, kind, effect, message, evidence, residue} | with_entries(select(.value != null))' "$event"
+  holds '$e.resolution or $e.kind == "resolved" or $e.exit_status == "resolved"' || return 0
+
+  claim="the resolution of revision $r can be read"
+  find_audience
+  jq .resolution "$event" > resolution.json
+  jq -r .envelope resolution.json | base64 -d > envelope.json
+  check_envelope resolution resolution.json
+
+  claim="revision $r records the outcome that people have signed"
+  holds '$s.nonce == $nonce and $s.attempt == $e.attempt and $s.effect == ($e.effect // "done")'
+}
+
+claim='the export can be read, and has exactly one such op'
+ledger=$(head -n 1 "$EXPORT" | jq -r .ledger)
+jq -c --arg s "op-$NONCE" 'select(.stream // "" | startswith($s) or startswith("standing-") or IN("policy", "ledger"))' \
+  "$EXPORT" > context.ndjson
+NONCE=$(jq -r '.stream | select(startswith("op-"))[3:]' context.ndjson | sort -u)
+case $NONCE in '' | *[!0-9a-f]*) exit 1 ;; esac
+
+jq -r --arg s "op-$NONCE" 'select(.stream == $s) | (.data | @base64d | fromjson) as $e |
+  [.position, .revision, .type, $e.at, $e.keyless == true, (.metadata | @base64d | fromjson.chain), .data] | @tsv' context.ndjson > events
+head -c 32 /dev/zero > chain
+: > document.json
+: > signed.json
+r=0 previous=none audience='' digest='' first_digest=''
+
+while read -r position revision type at is_keyless recorded_chain data <&3; do
+  printf '%s  %s  at %s\n' "$r" "$type" "$at"
+  event=$r.data.json
+  printf '%s' "$data" | base64 -d > "$event"
+  check_chain
+
+  claim="revision $r may follow the event before it"
+  case $previous/$type in
+    none/OpStarted | OpFailed/OpStarted | OpFenceReleased/OpStarted)
+      keyless=$is_keyless
+      if [ "$keyless" = true ]; then check_unsigned; else check_claim; fi
+      ;;
+    OpStarted/OpLaunching) check_launch ;;
+    OpTaskRunning/OpSucceeded | OpStarted/OpFailed | OpLaunching/OpFailed | OpFenced/OpFailed | OpTaskRunning/OpFailed) check_end ;;
+    OpLaunching/OpTaskRunning | OpFenced/OpTaskRunning | OpLaunching/OpFenced | OpFenced/OpFenced | OpFailed/OpFenceReleased) ;;
+    none/OpVoided | OpFailed/OpVoided | OpFenceReleased/OpVoided) ;;
+    *) exit 1 ;;
+  esac
+
+  claim="revision $r is about the op's first document"
+  test "${first_digest:=$digest}" = "$digest"
+  test "$type" = OpVoided || holds '$e.nonce == $nonce and $e.class == $d.class and $e.target == $d.target'
+
+  previous=$type
+  if [ "$type" = OpFailed ] && ! holds '$e.effect == "none"'; then
+    previous=spent
+  fi
+  r=$((r + 1))
+done 3< events
+
+remind 'the seals, with check-export'
+trap - EXIT
+echo "PASSED: op $NONCE. Still to compare: $remains."
