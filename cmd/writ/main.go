@@ -25,8 +25,10 @@ func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) 
 	args = withoutLineEnds(args)
 	root.SetArgs(args)
 	root.SetIn(in)
-	root.SetOut(out)
+	stdout := watchOutput(c, root, args)
+	root.SetOut(c.Out)
 	root.SetErr(errw)
+
 	late := overdue(ctx, root, args) // before executing a command, which changes the tree
 	ended := make(chan error, 1)
 	go func() { ended <- root.ExecuteContext(ctx) }()
@@ -36,6 +38,8 @@ func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) 
 	case <-late:
 		err = console.ErrInterrupted
 	}
+
+	err = stdout.report(c, err)
 	if err == nil {
 		return console.ExitOK
 	}

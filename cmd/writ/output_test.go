@@ -1,0 +1,74 @@
+package main
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+type unwritable struct{ err error }
+
+func (u unwritable) Write([]byte) (int, error) { return 0, u.err }
+
+func TestLostOutput(t *testing.T) {
+	for _, c := range []struct {
+		line string
+		err  error
+		code int
+		says string
+	}{
+		{"audit seal --export EXPORT", syscall.ENOSPC, 1, "output was lost"},
+		{"--json audit seal --export EXPORT", syscall.ENOSPC, 1, "no space"},
+		{"ops ls --all --export EXPORT", syscall.ENOSPC, 1, "no space"},
+		{"keygen --help", syscall.ENOSPC, 1, "no space"},
+		{"keygen --out KEY --no-passphrase", syscall.ENOSPC, 0, "warning: output was lost"},
+		{"--json keygen --out KEY --no-passphrase", syscall.ENOSPC, 0, "warning: output was lost"},
+		{"version", syscall.EPIPE, 0, ""},
+	} {
+		args := strings.Fields(c.line)
+		paths := strings.NewReplacer("EXPORT", exportWithRollback, "KEY", filepath.Join(t.TempDir(), "key"))
+		for i := range args {
+			args[i] = paths.Replace(args[i])
+		}
+
+		var said strings.Builder
+		code := run(t.Context(), args, strings.NewReader(""), unwritable{c.err}, &said)
+		if code != c.code || !strings.Contains(said.String(), c.says) || (c.says == "" && said.Len() > 0) {
+			t.Errorf("writ %s: got %d and %q, want %d and %q", c.line, code, &said, c.code, c.says)
+		}
+	}
+}
+
+func TestBackupToStandardOutputNeedsIt(t *testing.T) {
+	cmd, _, err := newRootCmd(&console.Console{Now: time.Now}).Find([]string{"backup"})
+	must(t, err)
+	must(t, cmd.ParseFlags([]string{"-"}))
+
+	if !needsOutput(cmd) {
+		t.Error("a lost backup would count as a success")
+	}
+}
+
+func TestEveryCommandReadsOrChanges(t *testing.T) {
+	changers := strings.Fields(`accept-rollback add add-key allow-account approve backup confirm copy cosign create decline demo destroy
+		dismiss enrol eventstore freeze init invite keep keygen login logout manual pvesim rebuild-views rehearse remove renew request
+		resolve restore revoke serve setup sign submit test trust unfreeze void withdraw`)
+
+	var check func(cmd *cobra.Command)
+	check = func(cmd *cobra.Command) {
+		if needsOutput(cmd) == slices.Contains(changers, cmd.Name()) {
+			t.Errorf("add %s either to readers in output.go, or to this test", cmd.CommandPath())
+		}
+		for _, sub := range cmd.Commands() {
+			check(sub)
+		}
+	}
+	check(newRootCmd(&console.Console{Now: time.Now}))
+}
