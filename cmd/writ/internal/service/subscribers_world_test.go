@@ -17,6 +17,8 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
+	"github.com/writ-pve/writ/projections/viewtest"
 )
 
 // A countingStore counts the reads of ops: of their streams, and of their events by subscriptions.
@@ -85,5 +87,41 @@ func TestSubscribersAddNoReadsToAnOp(t *testing.T) {
 	const many = 60
 	if one, all := readsOfDestroy(t, 1), readsOfDestroy(t, many); all >= one+many/2 {
 		t.Errorf("got %d reads with one subscriber, and %d with %d", one, all, many)
+	}
+}
+
+func TestFromNowBeginsAtEndOfEitherStore(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for store, newWorld := range map[string]func(*testing.T, ...string) *servicetest.World{
+		"embedded": servicetest.NewWorld,
+		"database": func(t *testing.T, _ ...string) *servicetest.World {
+			t.Helper()
+			w, first, _ := servicetest.NewReplicas(t)
+			w.Conf = &first
+			w.Start()
+			return w
+		},
+	} {
+		t.Run(store, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newWorld(t)
+				lengthenLedger(w)
+				restartWithout(w, "recoveryqueue", nil)
+
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+				defer cancel()
+				r, err := http.NewRequestWithContext(ctx, http.MethodGet, w.Service.URL+"/v1/events?from=now", nil)
+				sitetest.NoError(t, err)
+				answer, err := writtest.Client.Do(r)
+				sitetest.NoError(t, err)
+				defer answer.Body.Close()
+
+				viewtest.NewStory(t, w.Service.Store, viewtest.Nonce(1)).Voided()
+				events, _ := io.ReadAll(answer.Body) // until the timeout
+				if strings.Contains(string(events), "filler-") || !strings.Contains(string(events), op.TypeVoided) {
+					t.Errorf("got %.300s, want only the new event", events)
+				}
+			})
+		})
 	}
 }
