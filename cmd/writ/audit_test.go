@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -295,4 +296,19 @@ func TestInterruptedExportSaysHowToResume(t *testing.T) {
 	if code != console.ExitFailed || strings.Count(told.String(), "the same command resumes") != 1 {
 		t.Errorf("got exit code %d and %s, want %d and how it goes on", code, &told, console.ExitFailed)
 	}
+}
+
+// The export has a file that was voided before the service saw it. Its status needs the view of requests.
+func TestAppliedFromExportListsVoidedFile(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		export := newForgery(t, read(t, exportWithRollback)).drop("ledger").text()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+
+		var said bytes.Buffer
+		code := run(ctx, []string{"--json", "applied", "--export", "-"}, strings.NewReader(export), &said, &said)
+		if code != console.ExitOK || ctx.Err() != nil || !strings.Contains(said.String(), `"voided"`) {
+			t.Errorf("got %d and %v:\n%s", code, ctx.Err(), &said)
+		}
+	})
 }

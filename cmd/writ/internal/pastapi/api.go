@@ -94,13 +94,10 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},
 		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
-	if len(rollbacks) > 0 { // a call at the gateway may have run
-		l.prepare["applied"] = append(l.prepare["applied"], asked.build)
-	}
 
 	desk, err := request.NewDesk(request.Config{
 		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then, Rollbacks: rollbacks,
-		Requests: requests.New(asked.Runner, l.store), Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
+		Requests: lazyIndex{requests.New(asked.Runner, l.store), asked.build}, Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
 		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt, FrozenAt: orders.FrozenAt,
 		OnGuest: func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
 			if err := statuses.build(); err != nil {
