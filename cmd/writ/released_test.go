@@ -205,7 +205,7 @@ func (r *released) settled(a answer) map[string]any {
 		}
 	}
 	if r.open[a.Path[strings.LastIndex(a.Path, "/")+1:]] {
-		for _, name := range []string{"state", "outcome", "since", "effect", "spent", "applied", "status"} {
+		for _, name := range []string{"state", "outcome", "since", "effect", "spent", "applied", "status", "attempts"} {
 			delete(is, name)
 		}
 	}
