@@ -96,7 +96,7 @@ func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest o
 	}
 
 	if err := d.keepGuest(ctx, epoch, g, by, reason); err != nil {
-		return Request{}, err
+		return Request{}, d.correctRefusal(ctx, g.Request, err)
 	}
 	return d.showKept(ctx, h)
 }
@@ -109,7 +109,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 	}
 	g, err := d.keeper.Keep(ctx, epoch, g, by.Name, reason)
 	if err != nil {
-		return d.correctRefusal(ctx, g.Request, err)
+		return err
 	}
 
 	// This only tidies up. The bar holds without it.

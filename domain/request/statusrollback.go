@@ -3,6 +3,7 @@ package request
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -103,9 +104,14 @@ func (d *Desk) MayHaveRun(ctx context.Context, n op.Nonce, audience string) (boo
 		return false, nil
 	}
 
+	t, err := d.loadTimeline(ctx, n, audience)
+	return err == nil && d.cfg.Rollbacks.MayHaveRun(t), err
+}
+
+func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (Timeline, error) {
 	in, err := Loader{Store: d.cfg.Store}.Load(ctx, n)
 	if err != nil {
-		return false, err
+		return Timeline{}, err
 	}
 	if index, ok := d.cfg.Requests.(Index); ok && in.Request.State == "" && in.Op.Started == nil {
 		in.Call, _ = index.Call(ctx, n) // while the index is being built, a call counts as an unknown id
@@ -113,32 +119,35 @@ func (d *Desk) MayHaveRun(ctx context.Context, n op.Nonce, audience string) (boo
 
 	t := in.Timeline()
 	t.Audience = audience
-	return d.cfg.Rollbacks.MayHaveRun(t), nil
+	return t, nil
 }
 
 // CorrectAnswer marks the engine's answer about an order that may have run.
 func (d *Desk) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audience string) job.Answer {
 	denies := a.Outcome == job.RefusedByGate || a.Outcome == job.Voided || a.Outcome == job.Failed
-	if !denies || n == "" {
+	if !denies || n == "" || len(d.cfg.Rollbacks) == 0 {
 		return a
 	}
 
-	mayHaveRun, err := d.MayHaveRun(ctx, n, audience)
+	t, err := d.loadTimeline(ctx, n, audience)
+	a.MayHaveRun = d.cfg.Rollbacks.MayHaveRun(t)
 	if err != nil { // then only the present audience rules it out
-		mayHaveRun = audience != d.cfg.Identity.Site.Audience()
-	}
-	if !mayHaveRun {
-		return a
+		a.MayHaveRun = audience != d.cfg.Identity.Site.Audience()
 	}
 
-	a.MayHaveRun, a.Detail = true, "it can't run any more, but "+MayHaveRunDetail
+	switch {
+	case a.MayHaveRun:
+		a.Detail = "it can't run any more, but " + MayHaveRunDetail
+	case a.Outcome == job.Voided && t.OrderedAt.IsZero() && audience == "":
+		a.Detail = "it can't run any more. No attempt is on record, but writ was restored from a backup, and may have lost one"
+	}
 	return a
 }
 
-// correctRefusal adds to the refusal of a keep or decline that the order may have run.
+// correctRefusal adds that the order may have run, if a no was refused because it came too late.
 func (d *Desk) correctRefusal(ctx context.Context, n op.Nonce, err error) error {
 	no, isRefused := errors.AsType[*RefusedError](err)
-	if !isRefused {
+	if !isRefused || !slices.Contains([]string{reasonRunning, reasonNotOpen, refusal.NotFound}, no.Reason) {
 		return err
 	}
 	if mayHaveRun, _ := d.MayHaveRun(ctx, n, ""); !mayHaveRun {

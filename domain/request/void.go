@@ -73,7 +73,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 		return a
 	}
 	if err := d.keepAfterVoid(ctx, h, by, reason); err != nil {
-		return answerWithoutKeep(n, a, err)
+		return answerWithoutKeep(n, a, d.correctRefusal(ctx, n, err))
 	}
 
 	if a.Outcome != job.Voided {

@@ -20,6 +20,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	reason = cmp.Or(reason, NoReason)
 
 	r, err := d.withdrawWithRepeats(ctx, by, n, reason)
+	err = d.correctRefusal(ctx, n, err)
 	if err != nil && !isTooLate(err) {
 		return r, err
 	}

@@ -18,6 +18,7 @@ func TestPageSaysThatAnOrderMayHaveRunAfterTheBackup(t *testing.T) {
 	open, failed := alice.asksWhy(105, "cleanup"), alice.asksWhy(106, "cleanup")
 	s.Sim.PowerGuest(106, true)
 	s.signs(failed, alice)
+	alice.goes(failed)
 	alice.sees("It can be repeated")
 
 	s.Stop()

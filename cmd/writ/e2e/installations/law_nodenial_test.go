@@ -162,10 +162,14 @@ func (w *world) judgeNoesAgainstHost(o *seenOrder) {
 		noes = append(noes, [2]string{"keep", o.guest.flag()})
 	}
 
+	s, _ := w.statusAt(w.at, o.nonce)
 	for _, no := range noes {
 		a := w.execute(alice, no[0]+" --reason late", no[1])
 		w.judgeWords(no[0], o, a.text)
-		if a.ok() && !strings.Contains(a.text, "may have run") {
+
+		isAboutOrder := no[0] != "keep" // a keep goes by the guest's newest order
+		needsDoubt := a.ok() || (s.MayHaveRun && isAboutOrder)
+		if needsDoubt && !strings.Contains(a.text, "may have run") {
 			w.breach("law 8, "+no[0], "%s has run, but it says: %s", o, a.text)
 		}
 	}

@@ -15,9 +15,9 @@ import (
 
 // These tests restore the ledger in situations that random histories lack, such as with signed files.
 
-func (w *world) signDestroy(g *guest) *seenOrder {
+func (w *world) signDestroy(g *guest, flags ...string) *seenOrder {
 	file := w.newFile("writ")
-	if a := w.sign(alice, file, g.flag()); !a.ok() {
+	if a := w.sign(alice, file, strings.Join(append(flags, g.flag()), " ")); !a.ok() {
 		w.T.Fatal(a.text)
 	}
 	_, writ, err := writfile.ReadWrit(file)
@@ -28,6 +28,13 @@ func (w *world) signDestroy(g *guest) *seenOrder {
 	o := w.sawOrder(g, string(writ.Nonce()))
 	o.file = file
 	return o
+}
+
+// failOnce submits a file, and lets its attempt fail without effect.
+func (w *world) failOnce(o *seenOrder) {
+	_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, VMID: o.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file"})
+	w.must(err)
+	w.run(alice, "submit", o.file)
 }
 
 // wantOutput runs a command, and checks its exit code and a part of its output.
@@ -52,9 +59,7 @@ func TestRestoreDeniesNoSignedFile(t *testing.T) {
 		done, failed, unseen := w.signDestroy(w.guests[0]), w.signDestroy(w.guests[1]), w.signDestroy(w.guests[2])
 		idle, voided := w.signDestroy(w.guests[3]), w.signDestroy(w.guests[3])
 
-		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, VMID: failed.guest.VMID, Stage: cluster.StageLock, Text: "can't lock file"})
-		w.must(err)
-		w.run(alice, "submit", failed.file)
+		w.failOnce(failed)
 		w.mustRun("submit", done.file)
 		w.mustRun("void --reason unwanted", voided.file)
 		w.wantOutput(console.ExitRefused, "failed without effect", "applied", failed.file)
@@ -76,6 +81,7 @@ func TestRestoreDeniesNoSignedFile(t *testing.T) {
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", idle.file)
 		w.wantOutput(console.ExitRefused, "writ was restored", "applied", idle.nonce)
 		w.wantOutput(console.ExitRefused, "may have run", "submit", unseen.file)
+		w.wantOutput(console.ExitOK, "writ was restored", "void --reason unwanted", idle.nonce)
 		w.wantOutput(console.ExitOK, "may have run", "void --reason unwanted", idle.file)
 		w.wantOutput(console.ExitRefused, "no attempt", "applied", w.signDestroy(w.guests[3]).file)
 		w.wantOutput(console.ExitOK, "failed, may have run", "ops ls --all")
@@ -135,5 +141,60 @@ func TestRestoreLeavesNoDoubtAboutGuestThatWasNotDue(t *testing.T) {
 		if rows := w.reportRows(); len(rows) != 1 {
 			w.T.Errorf("want only the report's heading, got %v", rows)
 		}
+	})
+}
+
+func TestRestoreLeavesNoDoubtAboutFileThatHadExpired(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.setUndo(0)
+		w.pass(time.Minute)
+		expired := w.signDestroy(w.guests[0], "--valid-for 2m")
+		w.failOnce(expired)
+		clocktest.Pass(3 * time.Minute)
+		w.mustRun("void --reason unwanted", w.signDestroy(w.guests[1]).file) // this makes a seal due
+		clocktest.Pass(time.Minute)
+
+		w.backUp(nil)
+		w.restore(nil)
+
+		w.wantOutput(console.ExitRefused, "not applied", "applied", expired.file)
+		for _, given := range []string{expired.nonce, expired.nonce[:8], expired.guest.Name, "--verify " + expired.guest.Name} {
+			if a := w.execute(alice, "audit why "+given); !a.ok() || strings.Contains(a.text, "may have run") {
+				w.T.Errorf("writ audit why %s: %s", given, a.text)
+			}
+		}
+		if rows := w.reportRows(); len(rows) != 2 || rows[1]["outcome"] != "no-effect" {
+			w.T.Errorf("want one operation without effect, got %v", rows)
+		}
+	})
+}
+
+func TestRestoreDeniesNoClaimedOp(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.setUndo(0)
+		w.pass(time.Minute)
+		ahead, claimed := w.signDestroy(w.guests[0]), w.signDestroy(w.guests[0])
+
+		// The second op waits for the first one, whose task hangs and then fails.
+		held, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmdestroy"})
+		w.must(err)
+		_, err = w.Sim.Inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmdestroy", Stage: cluster.StageLock, Text: "can't lock file"})
+		w.must(err)
+		for _, o := range []*seenOrder{ahead, claimed} {
+			w.run(alice, "submit --wait 0", o.file)
+			clocktest.Pass(settling)
+		}
+		w.wantOutput(console.ExitOK, "started since", "ops show", claimed.nonce)
+		w.backUp(nil)
+
+		held.Release()
+		w.pass(time.Minute)
+		w.wantOutput(console.ExitOK, "took effect", "applied", claimed.file)
+		w.restore(nil)
+		w.pass(3 * time.Minute)
+
+		w.wantOutput(console.ExitHostFailed, "may have run", "applied", claimed.nonce)
+		w.judgeDenials()
+		w.wantNoBreach()
 	})
 }
