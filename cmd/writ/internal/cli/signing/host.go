@@ -31,6 +31,38 @@ func policyOfHost(f pvehost.Flags) *gate.Policy {
 	return config.PolicyOrNil(c.Policy.Path)
 }
 
+// whyRefused returns why a policy would refuse a writ, however many people sign it; empty if nothing shows that. Both may be nil.
+func (a *app) whyRefused(ctx context.Context, from pvehost.Flags, policy *gate.Policy, writ *signedop.Unverified) string {
+	if policy == nil || writ == nil {
+		return ""
+	}
+
+	doc := writ.UnverifiedDocument()
+	day := a.Now()
+	if day.Before(doc.NotBefore) {
+		day = doc.NotBefore
+	}
+	return gate.Foresee(day, policy, writ, gate.StandingRecord{}, factsOf(ctx, from, doc.Target)).Detail
+}
+
+// factsOf returns the facts by which a policy decides about a target. It returns none unless the signer can read them all.
+func factsOf(ctx context.Context, from pvehost.Flags, target op.Target) op.Facts {
+	if !from.Given() {
+		return op.Facts{}
+	}
+	pve, err := from.Open()
+	if err != nil {
+		return op.Facts{}
+	}
+	defer pve.Close()
+
+	facts, err := pve.Facts(ctx, target)
+	if err != nil || facts.StoragesUnclear != "" {
+		return op.Facts{}
+	}
+	return facts
+}
+
 // fillFromHost reads the target and adds its node and description to the document. It returns what
 // currently prevents the operation.
 func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Document) ([]string, error) {

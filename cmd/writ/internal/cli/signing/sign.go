@@ -243,7 +243,12 @@ func (a *app) signFile(ctx context.Context, f signFlags, raw []byte) (*writfile.
 	if err != nil {
 		return nil, err
 	}
-	signed.Warnings = writfile.Warnings(policyOfHost(f.site), a.Now(), signed.Of)
+
+	policy := policyOfHost(f.site)
+	signed.Warnings = writfile.Warnings(policy, a.Now(), signed.Of)
+	if why := a.whyRefused(ctx, f.host, policy, signed.Of.Order); why != "" {
+		signed.Warnings = append(signed.Warnings, "the policy would refuse this writ: "+why)
+	}
 	return signed, nil
 }
 
