@@ -31,13 +31,13 @@ var groups = []struct {
 	commands  []string
 }{
 	{"Every day:", true, []string{"approve", "bin", "changes", "decline", "keep", "request", "status"}},
-	{"To set up and look after writ:", true, []string{"backup", "demo", "doctor", "invite", "setup"}},
-	{"For programs and auditors:", true, []string{"applied", "audit", "events", "ops", "projections", "recovery", "refusals", "submit"}},
+	{"To set up and look after writ:", true, []string{"backup", "demo", "doctor", "invite", "serve", "setup"}},
+	{"For programs and auditors:", true, []string{"applied", "audit", "events", "ops", "projections", "recovery", "refusals", "sign", "submit"}},
 	{"Operations", false, []string{"plan", "requests"}},
-	{"Signed files", false, []string{"cosign", "inspect", "keygen", "sign", "void"}},
+	{"Signed files", false, []string{"cosign", "inspect", "keygen", "void"}},
 	{"Tools", false, []string{"freeze", "gateway", "mcp", "standing", "token", "unfreeze"}},
 	{"People", false, []string{"login", "notify", "passkey", "people", "policy"}},
-	{"The service", false, []string{"init", "pvesim", "rehearse", "restore", "serve", "store", "trust"}},
+	{"The service", false, []string{"init", "pvesim", "rehearse", "restore", "store", "trust"}},
 }
 
 // synonyms are the words that people try in place of a command's name.

@@ -30,8 +30,8 @@ func TestHelpGroupsCommands(t *testing.T) {
 	t.Parallel()
 	help := mustRun(t, "--help")
 	first, rest, _ := strings.Cut(help, "\nMore commands:\n")
-	if described := regexp.MustCompile(`(?m)^  [a-z]+ +[A-Z]`).FindAllString(first, -1); len(described) != 20 {
-		t.Errorf("writ --help describes %d commands, want 20:\n%s", len(described), help)
+	if described := regexp.MustCompile(`(?m)^  [a-z]+ +[A-Z]`).FindAllString(first, -1); len(described) != 22 {
+		t.Errorf("writ --help describes %d commands, want 22:\n%s", len(described), help)
 	}
 	for _, named := range []string{"unfreeze", "restore", "store"} {
 		if !strings.Contains(rest, " "+named) {

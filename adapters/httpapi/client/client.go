@@ -127,11 +127,17 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	}
 
 	err = fmt.Errorf("ask %s: the answer is not one of writ's (%s, %s): is there something else in between?", c.URL, resp.Status, kind)
+	if strings.HasPrefix(resp.Header.Get("Server"), "pve-api-daemon") {
+		err = fmt.Errorf("ask %s: %w", c.URL, ErrHostsAddress)
+	}
 	if to, invalid := resp.Location(); invalid == nil {
 		err = fmt.Errorf("ask %s: it redirects to %s://%s (%s): use the service's own URL", c.URL, to.Scheme, to.Host, resp.Status)
 	}
 	return nil, proxyError{err, resp.StatusCode, pause}
 }
+
+// ErrHostsAddress means that Proxmox VE has answered in place of the service.
+var ErrHostsAddress = errors.New("that is Proxmox VE or its gateway: use the URL of writ's own page, by default on port 7420")
 
 // authorize adds the token to a header. Its errors don't quote the token.
 func (c *Client) authorize(header http.Header) error {

@@ -27,6 +27,8 @@ type proxyError struct {
 	retryAfter time.Duration
 }
 
+func (e proxyError) Unwrap() error { return e.error }
+
 // A backoff lets a read survive a restart of the service.
 type backoff struct {
 	onRetry  func(error, time.Duration) error

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
@@ -176,6 +177,8 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 		}
 	case resp.StatusCode == http.StatusBadRequest && bytes.HasPrefix(data, []byte("Client sent an HTTP request to an HTTPS server")):
 		return Reply{}, fmt.Errorf("ask %s: %w", c.Base, &AddressError{errors.New("it speaks TLS"), "--url must begin with https://"})
+	case strings.HasPrefix(resp.Header.Get("Server"), "pve-api-daemon"):
+		return Reply{}, fmt.Errorf("ask %s: %w: %w", c.Base, errForeignAnswer, client.ErrHostsAddress)
 	case resp.StatusCode < 200 || resp.StatusCode > 299 || kind != "application/json":
 		return Reply{}, fmt.Errorf("ask %s: %w (%s, %s): is there something else in between?", c.Base, errForeignAnswer, resp.Status, kind)
 	}

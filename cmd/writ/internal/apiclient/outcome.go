@@ -117,7 +117,8 @@ type OpOutcome struct {
 	Again  time.Duration `json:"-"` // how long the service asks to wait
 	Benign bool          `json:"-"` // submitting it twice does it twice
 
-	OfRequest bool `json:"-"` // the reader knows it by the request's id, so the text leaves the nonce out
+	Misdirected bool `json:"-"` // Proxmox VE has answered in place of the service
+	OfRequest   bool `json:"-"` // the reader knows it by the request's id, so the text leaves the nonce out
 }
 
 // Text prints the outcome for people.
@@ -143,7 +144,7 @@ func (o OpOutcome) Text(w io.Writer) {
 		if !o.OfRequest && refusal.OpID != "" && refusal.NonceShort != "" {
 			fmt.Fprintf(w, "  listed as %s\n", strings.TrimSuffix(refusal.NonceShort, "…"))
 		}
-	case o.Code == console.ExitFailed:
+	case o.Code == console.ExitFailed, o.Misdirected:
 		fmt.Fprintf(w, "not delivered: %s\n", o.Error)
 	case o.Benign:
 		fmt.Fprintf(

@@ -212,7 +212,12 @@ func flagError(cmd *cobra.Command, err error) error {
 type FlagHints = map[string]string
 
 // synonyms maps flags that people know from other programs to writ's.
-var synonyms = map[string][]string{"since": {"from"}, "vmid": {"qemu", "lxc"}}
+var synonyms = map[string][]string{
+	"since": {"from"}, "vmid": {"qemu", "lxc"}, "n": {"limit"}, "o": {"out"}, "output": {"out"},
+}
+
+// formatFlags choose the output's format in other programs.
+var formatFlags = []string{"o", "ojson", "o=json", "output", "format"}
 
 func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	name, dashes := unknown.GetSpecifiedName(), "--"
@@ -226,6 +231,8 @@ func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 		meant = ". " + hint + "."
 	} else if others := synonyms[name]; others != nil && slices.Contains(known, others[0]) {
 		meant = "; did you mean --" + strings.Join(others, " or --") + "?"
+	} else if slices.Contains(formatFlags, name) {
+		meant = ". For JSON, use --json."
 	} else if near := text.Nearest(name, known); near != "" {
 		meant = "; did you mean --" + near + "?"
 	}
@@ -240,6 +247,7 @@ func Strict(root *cobra.Command) {
 	refuseUnknownCommands(root)
 	strictHelp(root)
 	decimalNumbersAndDays(root)
+	warnOfDroppedTargets(root)
 }
 
 // decimalNumbersAndDays makes all flags parse numbers as decimal, and accept days and weeks in

@@ -41,6 +41,9 @@ type File struct {
 // ReadFile reads a signed file of any kind.
 func ReadFile(path string) (*File, error) {
 	text, err := files.ReadText(path, textfile.MaxEnvelope)
+	if err != nil && path == "-" {
+		return nil, fmt.Errorf("%w. A dash doesn't stand for standard input here: give the writ's file, or /dev/stdin", err)
+	}
 	if err != nil {
 		return nil, err
 	}

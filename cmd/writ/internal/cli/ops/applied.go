@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -44,7 +45,7 @@ With an id or a writ file, it answers whether that one was applied. Its exit cod
 			if err != nil {
 				return err
 			}
-			if len(args) == 1 {
+			if !asksForList(args) {
 				return a.showApplied(cmd.Context(), c, args[0])
 			}
 
@@ -78,12 +79,21 @@ With an id or a writ file, it answers whether that one was applied. Its exit cod
 	return cmd
 }
 
+// asksForList also accepts the word ls, as other lists do, unless a file has that name.
+func asksForList(args []string) bool {
+	if len(args) == 1 && args[0] == "ls" {
+		_, err := os.Stat(args[0])
+		return err != nil
+	}
+	return len(args) == 0
+}
+
 func checkAppliedArgs(cmd *cobra.Command, args []string) error {
 	filters := console.Given(cmd, "state", "guest", "limit", "cursor")
 	switch {
 	case len(args) > 1:
 		return console.Usagef("%s takes one id or writ file, got %d", cmd.CommandPath(), len(args))
-	case len(args) == 1 && len(filters) > 0:
+	case !asksForList(args) && len(filters) > 0:
 		return console.Usagef("%s is for the list, and can't be combined with an id", filters[0])
 	}
 	return nil

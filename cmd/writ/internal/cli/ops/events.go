@@ -38,9 +38,12 @@ still be submitted.`,
 		Example: `  writ events tail --follow --from now
   writ --json events tail --types OpSucceeded,OpFailed
   writ events tail --streams gate- --follow`,
-		Args:        console.NoArgs,
-		Annotations: console.FlagHints{"--export": "To see an op's events in an export, run writ ops show ID --export FILE"},
-		RunE:        f.WithClient(func(ctx context.Context, c *apiclient.Client, _ []string) error { return a.tail(ctx, c, f) }),
+		Args: console.NoArgs,
+		Annotations: console.FlagHints{
+			"--export": "To see an op's events in an export, run writ ops show ID --export FILE",
+			"--n":      "For the last events, pipe it into tail -n. For new ones, use --from now --follow",
+		},
+		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, _ []string) error { return a.tail(ctx, c, f) }),
 	}
 
 	f.Register(cmd)

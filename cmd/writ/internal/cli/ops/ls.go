@@ -26,7 +26,7 @@ type listFlags struct {
 	states                                 []string
 	class, node, signer, opID, from, until string
 	vmid, limit                            int
-	guest                                  string
+	guest, search                          string
 	cursor, atLeast                        string
 }
 
@@ -50,10 +50,11 @@ it, but not filters by class, guest, node or signer.`,
   writ ops ls --all --limit 20
   writ ops ls --state failed,corrupt --from 2026-11-01T00:00:00Z
   writ ops ls --ever-failed --node pve1 --from 7d
+  writ ops ls --search OPS-123
   writ ops ls --guest web-3`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			filters := []string{"state", "class", "guest", "vmid", "node", "signer", "op-id", "from", "until"}
+			filters := []string{"state", "class", "guest", "vmid", "node", "signer", "op-id", "search", "from", "until"}
 			if err := console.NotEmpty(cmd, filters...); err != nil {
 				return err
 			}
@@ -105,6 +106,7 @@ it, but not filters by class, guest, node or signer.`,
 	fl.StringVar(&l.node, "node", "", "ops that name this node, or were sent to it")
 	fl.StringVar(&l.signer, "signer", "", "ops that this person signed; writ changes --signer also has requests that haven't run")
 	fl.StringVar(&l.opID, "op-id", "", "the op with this attempt")
+	fl.StringVar(&l.search, "search", "", "ops with this text in a name, number, node, person, reason or failure")
 	fl.StringVar(&l.from, "from", "", "ops that began since this time, such as 2026-11-23T09:00:00Z, or in the last 24h or 7d")
 	fl.StringVar(&l.until, "until", "", "ops that began before this time, or more than 24h or 7d ago")
 	fl.IntVar(&l.limit, "limit", 0, "the most ops to list, up to 500 (default 100)")
@@ -121,6 +123,9 @@ var listStates = append([]string{
 
 // query returns the query of the request to the service.
 func (l *listFlags) query(now time.Time) (url.Values, error) {
+	if slices.Contains(l.states, "indeterminate") {
+		return nil, console.Usagef(`--state "indeterminate" is an outcome, and such ops are still in flight: list them with writ recovery ls`)
+	}
 	if err := checkWords("state", l.states, listStates); err != nil {
 		return nil, err
 	}
@@ -135,6 +140,7 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	set("class", l.class)
 	set("node", l.node)
 	set("signer", l.signer)
+	set("search", l.search)
 	set("op_id", cmp.Or(apiclient.BareID(l.opID), l.opID))
 	if l.everFailed {
 		q.Set("ever_failed", "true")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -215,6 +216,7 @@ func submit(ctx context.Context, c *apiclient.Client, d submission, wait time.Du
 		out.Code, out.Again = apiclient.ExitCodeOfProblem(out.Problem), route.RetryAfterIn(out.Problem.GetHeaders())
 	case err != nil:
 		out.Error, out.Code = err.Error(), apiclient.ExitCodeOfError(err)
+		out.Misdirected = errors.Is(err, client.ErrHostsAddress)
 	default:
 		out.Answer, out.Code = answer, apiclient.ExitCodeOfAnswer(answer)
 	}
