@@ -211,3 +211,22 @@ func TestPlanWarnsIfDisksDoNotFit(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedListOfGuestsOwnDisksNamesWayAround(t *testing.T) {
+	withBackupServer(t, func(t *testing.T, r *serverRig) {
+		r.addForDisks("ceph", pvesim.Storage{Type: "rbd", Shared: true})
+		r.must(r.Sim.AddVolume(pvesim.Volume{VolID: "ceph:vm-107-disk-7", Node: "pve1", Size: 1 << 30}))
+		r.Sim.EditGuest(107, map[string]string{"scsi7": "ceph:vm-107-disk-7,size=1G"})
+		_, err := r.Sim.Inject(cluster.Fault{
+			Kind: cluster.FaultAnswer, Path: "/nodes/*/storage/ceph/content", Status: 500, Reason: "rbd error", Times: -1,
+		})
+		r.must(err)
+
+		why := r.whyNoRestoreOnto("ceph")
+		for _, want := range []string{"ceph", "rbd error", "free VMID"} {
+			if !strings.Contains(why, want) {
+				t.Errorf("got %q, want %q in it", why, want)
+			}
+		}
+	})
+}

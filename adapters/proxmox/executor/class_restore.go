@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -88,6 +89,9 @@ func guestsPath(node string, typ op.GuestType) string {
 func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	ctx = h.ReadOnce(ctx) // the old and the new disks share the check of a storage, which is slow while that is off
 	seen, err := observeRemoval(ctx, h, a)
+	if _, disksUnread := errors.AsType[*inventory.UnsettledError](err); disksUnread { // another storage wouldn't help
+		return seen, fmt.Errorf("%w. If that lasts, restore to a free VMID", err)
+	}
 	if err != nil || !seen.Found {
 		return seen, err
 	}
