@@ -83,6 +83,7 @@ func TestRestoreDeniesNoSignedFile(t *testing.T) {
 		w.wantOutput(console.ExitRefused, "may have run", "submit", unseen.file)
 		w.wantOutput(console.ExitOK, "writ was restored", "void --reason unwanted", idle.nonce)
 		w.wantOutput(console.ExitOK, "may have run", "void --reason unwanted", idle.file)
+		w.wantOutput(console.ExitRefused, "may have run", "status", idle.file)
 		w.wantOutput(console.ExitRefused, "no attempt", "applied", w.signDestroy(w.guests[3]).file)
 		w.wantOutput(console.ExitOK, "failed, may have run", "ops ls --all")
 		w.wantOutput(console.ExitOK, "may have run", "audit why", failed.nonce[:8])

@@ -62,7 +62,20 @@ func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests
 			"If it was never submitted, use writ submit", given)
 		err = afterRestore(ctx, c, string(writ.Nonce()), writ, err)
 	}
+	if err == nil && o.Class == "" && !o.MayHaveRun {
+		addDoubtOfFile(ctx, c, writ, &o.Status)
+	}
 	return o, writ, err
+}
+
+// addDoubtOfFile corrects the status of a nonce that was voided without its document. Only the file's audience shows whether it may
+// have run.
+func addDoubtOfFile(ctx context.Context, c *apiclient.Client, writ *signedop.Unverified, s *request.Status) {
+	answer, err := c.IsApplied(ctx, string(writ.Nonce()), writ)
+	if err == nil && answer.WasRestored() && *answer.MayHaveRun {
+		s.MayHaveRun = true
+		s.Remedy = "It " + request.MayHaveRunText + ". " + request.HowToCheck
+	}
 }
 
 func isUnknownOrder(err error) bool {
