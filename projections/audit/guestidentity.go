@@ -222,7 +222,9 @@ func (t *storyBuilder) storyOfOutsideDestroy(f *GuestFact) *GuestStory {
 	d, s := f.Outside, t.newest()
 	id := op.Identity{Guest: *d.Target.Guest, Name: d.Name}
 	if s == nil {
-		return t.storyOfObserved(f, id)
+		s = t.storyOfObserved(f, id)
+		s.lastSeen = time.Time{} // writ may notice the destroy long after it
+		return s
 	}
 
 	// If the destroy succeeded before the newest guest first appeared, it probably destroyed the previous guest.

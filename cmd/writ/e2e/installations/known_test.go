@@ -72,6 +72,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"lost: destroy from the recycle bin", "1 sign:0 remove:0 back-up:0 wait:3 restore:0 wait:3"},
 		{"lost: open request", "1 no-bin:0 request:0 back-up:0 approve:0 restore:0 wait:3"},
 		{"lost: whole order", "1 sign:0 back-up:0 remove:0 wait:3 restore:0 wait:3"},
+		{"lost: guest has an heir", "1 sign:0 back-up:0 remove:0 wait:3 restore:0 reuse:0 request:6"},
 		{"lost: token is gone, too", "1 sign:0 remove:0 back-up:0 wait:3 nights:1 wait:3 restore:0 wait:3"},
 		{"lost: rollback of the machine", "1 sign:0 remove:0 snapshot:0 wait:3 roll-back:0 accept:0 wait:3"},
 		{"wait: hanging destroy", "1 sign:0 remove:0 remove:1 tasks-hang:0 wait-out:0"},
