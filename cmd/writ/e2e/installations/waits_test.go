@@ -97,7 +97,11 @@ func (w *world) keepAtHalt(d *dice) bool {
 		w.breach("law 6, prediction", "a halted copy says: %s", a.text)
 	}
 	a := w.run(alice, "keep", g.flag())
-	g.did("kept", alice, false)
+	for _, meant := range w.guests {
+		if meant.VMID == g.VMID { // the old copy may list an earlier guest with this number
+			meant.did("kept", alice, false)
+		}
+	}
 	w.judgeKeep(g, a)
 	w.afterKeep(g, a)
 	if said := fmt.Sprint(w.status.Attention); strings.Contains(said, "accept-rollback") && strings.Contains(said, "don't restore") {

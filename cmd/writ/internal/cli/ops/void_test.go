@@ -23,12 +23,12 @@ func TestVoidNeverGuesses(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, given := range []string{"aaaaaaaa0", "aaaaaaaa1", "bbbbbbbb"} {
-			if n, err := nonceOrWrit(t.Context(), c, given); err != nil || !strings.HasPrefix(string(n), given) {
+			if n, _, err := nonceOrWrit(t.Context(), c, given); err != nil || !strings.HasPrefix(string(n), given) {
 				t.Errorf("%s: got %s, %v", given, n, err)
 			}
 		}
 		for given, want := range map[string]string{"aaaaaaaa": "more than one", "20261226": "readable file", "cccccccc": "no op or request"} {
-			if n, err := nonceOrWrit(t.Context(), c, given); err == nil || !strings.Contains(err.Error(), want) {
+			if n, _, err := nonceOrWrit(t.Context(), c, given); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %s, %v, want an error with %q", given, n, err, want)
 			}
 		}
