@@ -190,6 +190,31 @@ func TestKeepOnlyMarksUndeclinedCallsOnThePresentGuest(t *testing.T) {
 	})
 }
 
+func TestKeepIgnoresACallWhoseRepeatHasSucceeded(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		addShop(w, 200)
+		w.Call(w.Host, "POST", "/nodes/pve1/qemu/200/snapshot", "snapname=clean")
+		clocktest.Pass(time.Minute)
+		rollBack := func() (upid string) {
+			w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/200/config")
+			upid = w.Call(w.Gateway, "POST", "/nodes/pve1/qemu/200/snapshot/clean/rollback").Text()
+			w.Until("the request", func() bool { return len(w.Requests()) > 0 })
+			return upid
+		}
+
+		w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+rollBack())
+		repeat := rollBack()
+		w.Sign(w.Requests()[0])
+		if exit := w.Ended(repeat); exit != "OK" {
+			t.Fatalf("the repeat has ended with %q", exit)
+		}
+
+		run(w, "keep 200", 1, "no open order")
+	})
+}
+
 func TestApproversNoToAStoppedCallEndsItsRepeat(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {

@@ -66,7 +66,7 @@ func (s *sweep) markSpent(ctx context.Context) (marked bool) {
 		if err != nil || !o.isUndeclinedSpentCall() || !s.takesData(o.status) {
 			continue
 		}
-		if search.checkDecline(ctx, o) != nil || !search.isOnPresentGuest(ctx, o) {
+		if search.checkDecline(ctx, o) != nil || s.desk.hasSuccessfulRepeat(ctx, o.Call) || !search.isOnPresentGuest(ctx, o) {
 			continue
 		}
 

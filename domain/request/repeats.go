@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
@@ -83,6 +84,19 @@ func (d *Desk) repeatsOfUnclaimed(ctx context.Context, n op.Nonce) ([]op.Nonce, 
 		return nil, err
 	}
 	return d.cfg.Repeats(ctx, call.Client, n)
+}
+
+// hasSuccessfulRepeat reports whether the record proves that a repeat of a call has succeeded. A no to that call then prevents nothing.
+func (d *Desk) hasSuccessfulRepeat(ctx context.Context, call *client.Order) bool {
+	if d.cfg.Repeats == nil {
+		return false
+	}
+
+	repeats, _ := d.cfg.Repeats(ctx, call.Client, call.Nonce)
+	return slices.ContainsFunc(repeats, func(n op.Nonce) bool {
+		o, err := d.loadOp(ctx, n)
+		return err == nil && o.State == op.StateSucceeded
+	})
 }
 
 // callOf returns the call at the gateway with which an order began; nil if there is none.
