@@ -3,7 +3,10 @@ package request
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
@@ -19,16 +22,16 @@ func (d *Desk) voidOrderAfter(ctx context.Context, stop op.Nonce, by, reason str
 		return "", nil
 	}
 
-	next, err := d.requestAfterLaunched(ctx, stop)
+	next, class, err := d.orderAfterLaunched(ctx, stop)
 	if err != nil {
 		return "", unavailable("a removal or restore may still follow it, and writ can't look that up: %v", journal.Redact(stop, err))
 	}
-	if next.Made == nil {
+	if next == "" {
 		return "", nil
 	}
 
-	order := fmt.Sprintf("%s %s that needs this shutdown", next.Order.Class, next.Made.Nonce.Short())
-	switch a := d.voidWithRepeats(ctx, next.Made.Nonce, by, reason); {
+	order := fmt.Sprintf("%s %s that needs this shutdown", class, next.Short())
+	switch a := d.voidWithRepeats(ctx, next, by, reason); {
 	case a.Outcome == job.Voided:
 		return "The " + order + " is declined", nil
 	case a.Outcome == job.Unavailable:
@@ -40,14 +43,60 @@ func (d *Desk) voidOrderAfter(ctx context.Context, stop op.Nonce, by, reason str
 	}
 }
 
-// requestAfterLaunched is findRequestAfter for an op. It ignores a shutdown that was never announced, whose void already rules the
-// other request out.
-func (d *Desk) requestAfterLaunched(ctx context.Context, stop op.Nonce) (History, error) {
+// orderAfterLaunched returns the order that needs a shutdown; empty if there is none. It ignores a shutdown that was never announced,
+// whose void already rules the other order out.
+func (d *Desk) orderAfterLaunched(ctx context.Context, stop op.Nonce) (op.Nonce, op.Class, error) {
 	o, err := d.loadOp(ctx, stop)
 	if err != nil || len(o.Launches) == 0 {
-		return History{}, err
+		return "", "", err
 	}
 
 	doc, _ := (&Streams{Op: o}).document()
-	return d.findRequestAfter(ctx, doc)
+	switch h, err := d.findRequestAfter(ctx, doc); {
+	case h.Made != nil:
+		return h.Made.Nonce, h.Order.Class, nil
+	case err != nil, doc.Class != op.GuestStop:
+		return "", "", err
+	}
+
+	removal, err := d.forcedRemovalAfter(ctx, stop)
+	return removal, op.GuestDestroy, err
+}
+
+// forcedRemovalAfter returns the open removal for which the gateway has stopped a container; empty if there is none. If a standing
+// order covers that stop, no request names it.
+func (d *Desk) forcedRemovalAfter(ctx context.Context, n op.Nonce) (op.Nonce, error) {
+	stop, err := d.callOf(ctx, n)
+	if err != nil || stop == nil || stop.Intent.Target.Guest.Type != op.LXC || d.cfg.Unfinished == nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+
+	unfinished, err := d.cfg.Unfinished(ctx) // first, because a call can become a request
+	if err != nil {
+		return "", err
+	}
+	open, _, err := d.Nonces(ctx, Query{State: StateOpen, Guest: strconv.Itoa(stop.Intent.Target.Owner()), Limit: MaxPage})
+	if err != nil {
+		return "", err
+	}
+
+	for _, order := range slices.Concat(unfinished, open) {
+		switch call, err := d.callOf(ctx, order); {
+		case err != nil:
+			return "", err
+		case call != nil && forcesStop(call, stop):
+			return order, nil
+		}
+	}
+	return "", nil
+}
+
+// forcesStop reports whether a call is a forced removal that the same client had ordered by the time of its guest's stop.
+func forcesStop(call, stop *client.Order) bool {
+	force := call.Intent.Params.Force
+	isForcedRemoval := call.Intent.Class == op.GuestDestroy && force != nil && *force
+	isOnSameGuest := call.Intent.Target.Key() == stop.Intent.Target.Key()
+	return isForcedRemoval && isOnSameGuest && call.Client == stop.Client && !call.At.After(stop.At)
 }
