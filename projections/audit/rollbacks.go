@@ -9,14 +9,13 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/seal"
 )
 
 // ReadRollbacks returns the rollbacks that people have accepted. It reads one stream, and a few seals for each rollback.
-func ReadRollbacks(ctx context.Context, ledger journal.Ledger) (request.Rollbacks, error) {
+func ReadRollbacks(ctx context.Context, ledger streamReader) (request.Rollbacks, error) {
 	var all request.Rollbacks
 	audience := string(ledger.LedgerID())
 	for e, err := range ledger.ReadStream(ctx, op.LedgerStream, 0) {

@@ -35,7 +35,10 @@ func TestEachRollbackHasItsPrecedingSealAndAudience(t *testing.T) {
 		t.Fatal(err)
 	}
 	var replayed audit.RollbackLog
-	for e := range store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+	for e, err := range store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		replayed.Observe(&e)
 	}
 

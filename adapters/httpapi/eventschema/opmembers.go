@@ -32,8 +32,6 @@ func paramDescriptions() map[string]string {
 const anyObject = ""
 
 // opMembers has the descriptions by object and member.
-//
-//nolint:gosec // it describes a credential, and holds none
 var opMembers = map[string]map[string]string{
 	anyObject: {
 		"op_id":         "The id of the attempt. It doesn't reveal the nonce.",

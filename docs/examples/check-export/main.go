@@ -39,7 +39,7 @@ func main() {
 }
 
 func check(exportPath, sealsPath string) (summary string, err error) {
-	file, err := os.Open(exportPath)
+	file, err := os.Open(exportPath) //nolint:gosec // the user names the file
 	if err != nil {
 		return "", err
 	}
@@ -299,7 +299,7 @@ var sealForm = regexp.MustCompile(`writ-seal(?:\s+v1\s+([0-9a-f]{16})\s+([0-9]{1
 
 // checkKeptSeals compares the seals in a file, and says how much they cover.
 func (l *ledger) checkKeptSeals(path string) (string, error) {
-	text, err := os.ReadFile(path)
+	text, err := os.ReadFile(path) //nolint:gosec // the user names the file
 	if err != nil {
 		return "", err
 	}
