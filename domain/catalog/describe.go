@@ -56,9 +56,9 @@ func opSucceeded(e *op.Succeeded) string {
 }
 
 func opFenced(e *op.Fenced) string {
-	text := "a late request is blocked"
+	text := "a late call is blocked"
 	if e.VoidAt.IsZero() {
-		text = "a late request is blocked in part"
+		text = "a late call is blocked in part"
 	}
 	_, planned := e.Protection.Planned()
 	switch {
@@ -74,9 +74,9 @@ func opFenced(e *op.Fenced) string {
 
 func opFenceReleased(e *op.FenceReleased) string {
 	if e.Lifted {
-		return "the guard against a late request is over: " + e.Reason
+		return "the guard against a late call is over: " + e.Reason
 	}
-	return "the guard against a late request is over, the protection is left to people: " + e.Reason
+	return "the guard against a late call is over, the protection is left to people: " + e.Reason
 }
 
 // settledBy names the people who settled an op, if any did.

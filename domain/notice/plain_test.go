@@ -16,3 +16,16 @@ func TestRewordStopsAtAPersonsReason(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestRewordNamesCallsAndVoids(t *testing.T) {
+	for recorded, want := range map[string]string{
+		"the request never took effect":               "the call never took effect",
+		"the fence against a late request is raised":  "a late call is being blocked",
+		"nonce: the writ was taken back: wrong guest": "the writ was declined: wrong guest",
+		"taken back before it ran: a lost request":    "it can never run: a lost request",
+	} {
+		if got := notice.Reword(recorded); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -101,6 +101,8 @@ type Status struct {
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
 	Why        string    `json:"why,omitempty" doc:"Why the order has ended or hasn't run, for people."`
 
+	ToRetry string `json:"to_retry,omitempty" doc:"How to run the order again, for people. Set if it has failed without an effect, and is neither declined nor expired."`
+
 	MayHaveRun bool `json:"may_have_run,omitzero" doc:"The order may have run after the backup from which the ledger was restored, whatever its outcome and effect say. Check its target on the host."`
 
 	LateNo   *LateNo  `json:"late_no,omitempty" doc:"The first of late_noes."`

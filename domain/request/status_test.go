@@ -67,6 +67,7 @@ func (s statusStory) print(after string, st request.Status) {
 	add(st.EndedBy != "", "by ", st.EndedBy)
 	add(st.Effect != "", "effect ", st.Effect)
 	add(st.Guest != "", "guest ", st.Guest)
+	add(st.ToRetry != "", "to retry: ", st.ToRetry)
 	add(st.Damage != nil, "damaged")
 	add(st.Why != "", strconv.Quote(text.Shorten(st.Why, 60)))
 	fmt.Fprintf(s.table, "  %-28s %s\n", after, strings.Join(words, ", "))
@@ -291,6 +292,22 @@ func TestStatusHidesOrdersOfOtherCallers(t *testing.T) {
 		}
 		if _, err := w.desk.Status(t.Context(), bot, n); !errors.Is(err, request.ErrNotFound) {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestFailedFileSaysHowToRetryUntilItIsDeclined(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		w.destroyFails(op.EffectNone, false)
+		n := w.run(w.signFile(destroy(105).Intent, 0)).Nonce
+		if s := w.status(n); !strings.Contains(s.ToRetry, "submit the same file") {
+			t.Errorf("after the failure: got %+v", s)
+		}
+
+		w.engine.Void(t.Context(), n, "desk", "we need it")
+		if s := w.status(n); s.ToRetry != "" {
+			t.Errorf("after the void: got %q", s.ToRetry)
 		}
 	})
 }

@@ -77,6 +77,7 @@ func (in *Streams) addFailure(s *Status) {
 		s.Why = bin.HiddenKeep
 	}
 
+	s.ToRetry = in.retryAdvice(s)
 	if !s.canBeRepeated() || s.LateNo != nil {
 		return
 	}
@@ -102,10 +103,10 @@ func (in *Streams) RepeatableUntil() time.Time {
 	return doc.ExpiresAt
 }
 
-// dropRepeatWarning removes the warning of addFailure once the order has expired.
+// dropRepeatWarning removes the warning and the advice of addFailure once the order has expired.
 func (s *Status) dropRepeatWarning(repeatableUntil, now time.Time) {
 	if hasPassed(repeatableUntil, now) {
-		s.Remedy = ""
+		s.Remedy, s.ToRetry = "", ""
 	}
 }
 

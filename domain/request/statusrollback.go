@@ -61,7 +61,7 @@ func (in *Streams) addRollbacks(s *Status) {
 		return
 	}
 
-	s.MayHaveRun = true
+	s.MayHaveRun, s.ToRetry = true, ""
 	if s.EndedBy == "" {
 		s.Why = "it " + MayHaveRunText
 	}

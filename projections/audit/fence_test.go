@@ -36,7 +36,7 @@ func TestFences(t *testing.T) {
 		t.Errorf("got %+v, in flight %+v, findings %+v; want it sound, with %+v", rep.Counts.Ops, rep.InFlight, rep.Findings, want)
 	}
 	why, err := audit.Why(t.Context(), audit.NewStoreReader(r.memory), string(stands.doc.Nonce))
-	if err != nil || !strings.Contains(why.Headline, "once the fence against a late request is released") || len(why.Steps) != 4 {
+	if err != nil || !strings.Contains(why.Headline, "once the fence against a late call is released") || len(why.Steps) != 4 {
 		t.Errorf("got %+v (error %v), want four steps and that the fence stands", why, err)
 	}
 }

@@ -125,7 +125,7 @@ func (t *storyWriter) headline(o *op.Op, sound bool) string {
 		return fmt.Sprintf("%s failed with effect %s; it can never run again", what, o.Failed.Effect)
 	case op.StateFailedClean:
 		if o.FenceStands() {
-			return what + " failed without effect; the writ can run again once the fence against a late request is released"
+			return what + " failed without effect; the writ can run again once the fence against a late call is released"
 		}
 		if o.Keyless() {
 			return what + " failed without effect; it can be called again"
@@ -188,7 +188,7 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 	case *op.Failed:
 		return failedWords(e)
 	case *op.Voided:
-		return fmt.Sprintf("%s voided the writ: %s", e.VoidedBy, e.Reason), nil
+		return fmt.Sprintf("%s ended the writ (%s): %s", e.VoidedBy, t.ended, e.Reason), nil
 	case *op.Fenced:
 		return fencedWords(e)
 	case *op.FenceReleased:
@@ -290,7 +290,7 @@ func failedWords(e *op.Failed) (text string, details []string) {
 }
 
 func fencedWords(e *op.Fenced) (text string, details []string) {
-	text = "No task was found, so recovery raised a fence against a late request."
+	text = "No task was found, so recovery raised a fence against a late call."
 	if e.VoidAt.IsZero() {
 		details = append(details, "the fence is incomplete")
 	} else {

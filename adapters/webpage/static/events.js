@@ -11,11 +11,31 @@ import { element } from './element.js';
  */
 
 /**
- * eventList returns a folded list, in which each event unfolds to its JSON.
- * @param {OpEvent[]} events
+ * eventList returns a function that shows a folded list, in which each event unfolds to its JSON.
+ * @param {() => void} draw shows the view
+ * @returns {(events: OpEvent[]) => Element}
  */
-export const eventList = events => element('details', { key: 'events', class: 'events' },
-  element('summary', {}, 'Events'), events.map(eventRow));
+export function eventList(draw) {
+  let said = '', byHand = false;
+
+  /** @param {OpEvent[]} events */
+  async function copy(events) {
+    try {
+      await navigator.clipboard.writeText(JSON.stringify(events, null, 2));
+      said = `Copied up to revision ${events.at(-1)?.revision}.`;
+    } catch { // browsers have no clipboard on plain HTTP
+      said = 'The browser doesn’t allow that. Copy this text instead:';
+      byHand = true;
+    }
+    draw();
+  }
+
+  return events => element('details', { key: 'events', class: 'events' },
+    element('summary', {}, 'Events'), events.map(eventRow),
+    element('p', { key: 'copy' }, element('button', { type: 'button', onclick: () => copy(events) }, 'Copy as JSON'), ' ',
+      element('span', { role: 'status' }, said)),
+    byHand && element('code', { class: 'command' }, JSON.stringify(events, null, 2)));
+}
 
 /** @param {OpEvent} event */
 const eventRow = ({ revision, type, at, data }) => element('details', { key: `event ${revision}` },

@@ -5,7 +5,7 @@ import { durationText } from './attempts.js';
 import { element } from './element.js';
 import { stateText } from './facts.js';
 import { time } from './time.js';
-import { capital, fullStop, orderText, plain } from './words.js';
+import { capital, fullStop, orderText, plain, statusWord } from './words.js';
 
 /**
  * @typedef {{class?: string, target?: object, name?: string}} Order
@@ -49,24 +49,31 @@ export const isMoving = ledger => Object.values(ledger).some(answer => answer.pr
   Boolean(ledger.recovery.ops?.length || ledger.views.projections?.some(p => p.state !== 'current'));
 
 /** @param {Ledger} ledger */
-export function ledgerSections({ recovery, applied, refused }) {
+export function ledgerSections({ recovery, applied, refused, views }) {
   const queued = recovery.ops ?? [];
+  const building = (views.projections ?? []).filter(p => p.state === 'building').map(p => p.name);
   return [
+    building.length > 0 && element('p', { class: 'note look', key: 'building' },
+      'Some lists are being built from the record, and lack rows until that is done. “Projections” shows the progress.'),
     section('Recovery queue', recovery, {
       about: 'Operations in flight, oldest first. After a crash, writ continues with these.',
       rows: queued.slice(0, queuedShown).map(queuedRow),
       empty: 'Nothing is in flight.',
       rest: queued.length > queuedShown && 'writ recovery ls',
+      total: queued.length,
+      isBuilding: building.includes('recoveryqueue'),
     }),
     section('Applied keys', applied, {
       about: 'The newest orders that have run, or can’t run any more.',
       rows: applied.nonces?.map(spentRow),
       rest: applied.next && 'writ applied',
+      isBuilding: building.includes('appliedkeys'),
     }),
     section('Refused writs', refused, {
       about: 'Newest first. A refused writ’s target is only its sender’s claim.',
       rows: refused.refusals?.map(refusalRow),
       rest: refused.next && 'writ refusals',
+      isBuilding: building.includes('refusals'),
     }),
   ];
 }
@@ -78,20 +85,31 @@ export const projectionSection = ({ views }) => section('Projections', views, {
 });
 
 /**
+ * doubtOf says why a list may be incomplete; empty if it is complete.
+ * @param {Answer} answer
+ */
+function doubtOf({ problem, incomplete = [], caught_up: caughtUp }) {
+  if (problem) return `This list can’t be read now. ${textOf(problem)}`;
+
+  const behind = caughtUp === false ? ['This list is behind the record, so rows may be missing.'] : [];
+  return [...incomplete.map(fullStop), ...behind].join(' ');
+}
+
+/**
  * @param {string} title
  * @param {Answer} answer
- * @param {{about: string, rows?: Element[], empty?: string, rest?: string | false}} list rest is the command that shows more
+ * @param {{about: string, rows?: Element[], empty?: string, rest?: string | false, total?: number, isBuilding?: boolean}} list
+ *   rest is the command that shows more
  */
-function section(title, answer, { about, rows = [], empty = 'None yet.', rest }) {
-  const doubts = (answer.incomplete ?? []).map(fullStop);
-  if (answer.problem) doubts.push(`This list can’t be read now. ${textOf(answer.problem)}`);
-  if (answer.caught_up === false) doubts.push('This list is behind the record, so rows may be missing.');
+function section(title, answer, { about, rows = [], empty = 'None yet.', rest, total, isBuilding }) {
+  const doubt = doubtOf(answer);
+  const more = total ? `Only ${rows.length} of ${total.toLocaleString('en')} are shown.` : 'There are more.';
 
   return element('section', { key: title, class: 'ledger' }, element('h2', {}, title),
     element('p', { class: 'under' }, about),
-    doubts.length > 0 && element('p', { class: 'note look' }, doubts.join(' ')),
-    rows.length > 0 ? element('ul', { key: 'rows' }, rows) : doubts.length === 0 && element('p', {}, empty),
-    rest && element('p', { class: 'more under' }, 'For the rest, run ', element('code', {}, rest), '.'));
+    doubt !== '' && (isBuilding ? element('p', {}, stateText('look', 'Not complete yet.')) : element('p', { class: 'note look' }, doubt)),
+    rows.length > 0 ? element('ul', { key: 'rows' }, rows) : doubt === '' && element('p', {}, empty),
+    rest && element('p', { class: 'more under' }, `${more} For the rest, run `, element('code', {}, rest), '.'));
 }
 
 /** @param {{key: unknown, title: unknown, about: unknown, state: unknown, small: unknown}} parts */
@@ -108,12 +126,17 @@ function opLink(nonce, order) {
 }
 
 /** @param {Queued} op */
+function queuedState({ corrupt, indeterminate, state }) {
+  if (corrupt) return stateText('harm', 'unreadable');
+  return indeterminate ? stateText('look', 'outcome unknown') : stateText('quiet', state);
+}
+
+/** @param {Queued} op */
 const queuedRow = op => row({
   key: op.nonce,
   title: opLink(op.nonce, op),
-  about: op.corrupt ? fullStop(op.corrupt)
-    : `Attempt ${op.attempt}. ${op.indeterminate ? 'Its outcome is unknown. ' : ''}Waiting for ${plain(op.waits_for)}.`,
-  state: op.corrupt ? stateText('harm', 'unreadable') : stateText('look', op.state),
+  about: op.corrupt ? fullStop(op.corrupt) : `Attempt ${op.attempt}. Waiting for ${plain(op.waits_for)}.`,
+  state: queuedState(op),
   small: op.since && time(op.since),
 });
 
@@ -124,7 +147,7 @@ function spentRow(op) {
     key: op.nonce,
     title: opLink(op.nonce, op.status),
     about: [element('code', {}, op.nonce?.slice(0, 8)), op.attempt > 1 && `, after ${op.attempt} attempts`],
-    state: stateText(isHarm ? 'harm' : op.applied ? 'final' : 'quiet', op.corrupt ? 'unreadable' : op.state),
+    state: stateText(isHarm ? 'harm' : op.applied ? 'final' : 'quiet', op.corrupt ? 'unreadable' : statusWord(op.status) ?? op.state),
     small: op.since && time(op.since),
   });
 }

@@ -11,7 +11,7 @@ import { mayHaveRun } from './restored.js';
  * @typedef {{
  *   nonce: string, phase?: string, waits_for?: string, outcome?: string, effect?: string, remedy?: string, guest?: string,
  *   approved_by?: string[], standing_order?: string, ended_by?: string, replaced_by?: string, late_noes?: import('./lateno.js').LateNo[],
- *   may_have_run?: boolean,
+ *   may_have_run?: boolean, to_retry?: string,
  * }} Status
  */
 
@@ -29,6 +29,10 @@ function afterNo({ late_noes: noes = [], outcome, remedy }) {
     noes.map(no => element('p', {}, lateNoText(no))),
     !!protection && element('p', {}, plain(protection))));
 }
+
+/** @param {Status} status */
+const retryNote = ({ to_retry: advice }) => !!advice && element('section', { key: 'retry' },
+  element('h2', {}, 'To run it again'), element('p', {}, fullStop(advice)));
 
 /**
  * whyDecline says what a decline can still do for an order; undefined if it can do nothing.
@@ -94,12 +98,13 @@ export function repeatNote({ session, signal }, draw, look) {
     nonce = status.nonce;
     const isSettled = status.late_noes?.some(no => no.by === session.name) && !undecided;
     const why = !isSettled && whyDecline(status, submitter);
-    if (!why) return [afterNo(status), said !== '' && result];
+    if (!why) return [afterNo(status), retryNote(status), said !== '' && result];
 
-    return [afterNo(status), element('section', { class: 'note look', key: 'repeat' }, icon('alert'), element('div', { class: 'act' },
-      element('h2', {}, why.title),
-      element('p', {}, why.more),
-      mayTry && answers(undefined, { busy }),
-      result))];
+    return [afterNo(status), retryNote(status), element('section', { class: 'note look', key: 'repeat' }, icon('alert'),
+      element('div', { class: 'act' },
+        element('h2', {}, why.title),
+        element('p', {}, why.more),
+        mayTry && answers(undefined, { busy }),
+        result))];
   };
 }

@@ -60,9 +60,9 @@ const tellers = {
       ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.`
       : `${fullStop(e.reason)} It can never run.` }],
   OpFenced: e => [{
-    text: !e.protection ? 'writ holds a late request back.'
-      : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late request.'
-        : 'writ protected the guest, so that a late request does nothing.',
+    text: !e.protection ? 'writ holds a late call back.'
+      : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late call.'
+        : 'writ protected the guest, so that a late call does nothing.',
   }],
   OpFenceReleased: e =>
     [{ text: `${e.lifted ? 'writ removed the protection' : 'The protection is left to people'}: ${fullStop(e.reason)}` }],
@@ -75,12 +75,12 @@ export const storyOf = (events, kept) => events.flatMap(({ at, type, data, revis
   return lines.map((line, i) => ({ at, key: `${revision}.${i}`, ...line }));
 });
 
-// storyOfRequest returns what happened before that, if there was a request. With `reason`, it says why it was requested.
-export const storyOfRequest = (request, reason) => [
+// storyOfRequest returns what happened before that, if there was a request.
+export const storyOfRequest = request => [
   {
     at: request.made_at,
     key: 'asked',
-    text: `${request.requested_by} requested it${through(request)}${reason ? `: “${request.reason}”` : ''}.`,
+    text: `${request.requested_by} requested it${through(request)}.`,
   },
   ...request.approvals.map(a => ({
     at: a.at,

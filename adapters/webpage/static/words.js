@@ -67,7 +67,7 @@ export const questionText = op => `Was ${objectText(op)} ${done(op)}?`;
 // newsText returns what became of an operation: 'web-3 was destroyed'. `unknown` says that people
 // have to settle it. The state 'approved' is of a request that waits for its day.
 export function newsText(op, unknown = false) {
-  if (!op.class) return mayHaveRun(op) ? 'An operation may have run' : 'A request was declined';
+  if (!op.class) return mayHaveRun(op) ? 'An operation may have run' : 'A signed file was declined';
   const what = sentence(objectText(op)), how = done(op);
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
   if (isBlocked(op)) return `${sentence(targetText({ ...op, name: nameNow(op.detail) ?? op.name }))} was spared`;
@@ -94,7 +94,10 @@ const ends = {
   stranded: { word: 'Stranded', news: 'the request can’t run any more' },
 };
 
-const endOf = ({ status }) => ends[status?.outcome ?? status?.phase] ?? { word: 'Ended', news: 'the request has ended' };
+// statusWord returns a status in one word: its outcome, or else its phase.
+export const statusWord = status => status?.outcome ?? status?.phase;
+
+const endOf = ({ status }) => ends[statusWord(status)] ?? { word: 'Ended', news: 'the request has ended' };
 
 // isKept reports whether an order ended because its guest was kept.
 export const isKept = op => endOf(op) === ends.kept;
@@ -210,7 +213,8 @@ export function named(text, { name } = {}) {
   return [text.slice(0, at), element('span', { class: 'guest' }, name), text.slice(at + name.length)];
 }
 
-export const capital = text => text.slice(0, 1).toUpperCase() + text.slice(1);
+// capital begins a text with a capital letter, unless it begins with a field's name, such as expires_at.
+export const capital = text => /^[a-z]+[_.][\w.]+:/.test(text) ? text : text.slice(0, 1).toUpperCase() + text.slice(1);
 
 const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('|'), 'g');
 

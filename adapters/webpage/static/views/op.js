@@ -1,14 +1,15 @@
 // One operation: what became of it, how that came about, and how to check it.
 
 import { element, icon, renew } from '../element.js';
-import { textOf } from '../api.js';
 import { storyByAttempt } from '../attempts.js';
 import { eventList } from '../events.js';
 import { stateMachine } from '../machine.js';
 import { backupFact, backupOf, factList, openInHost } from '../facts.js';
+import { opFacts } from '../opfacts.js';
 import { decodeObstacle, differenceOf } from '../phrases.js';
 import { repeatNote } from '../repeat.js';
 import { unknownText } from '../rows.js';
+import { taskLog } from '../tasklog.js';
 import { withReadersTimes } from '../time.js';
 import { storyOfRequest } from '../story.js';
 import { capital, fullStop, isBlocked, isKept, isRetried, named, nameNow, newsText, plain, targetText, whyText } from '../words.js';
@@ -23,9 +24,11 @@ export async function show(place, [nonce], context) {
     throw problem;
   });
   const left = request && backupOf(request.plan);
-  const logs = new Map(); // by task, because each attempt has its own
   let before, verified = false, redraw;
   const repeat = repeatNote(context, () => redraw(), look);
+  const update = () => context.signal.aborted || redraw();
+  const showLog = taskLog(() => get(`/v1/ops/${encodeURIComponent(nonce)}/log`), update);
+  const showEvents = eventList(update);
 
   await context.follow(look);
 
@@ -49,7 +52,7 @@ export async function show(place, [nonce], context) {
     const planQuery = new URLSearchParams({ class: 'backup-delete', node: request.plan.target.node, volume: left.name });
     const plan = await get(`/v1/plan?${planQuery}`).catch(() => undefined);
     left.verification = plan?.takes_away[0]?.verification;
-    if (!context.signal.aborted) redraw();
+    update();
   }
 
   function draw(answer, waiting) {
@@ -70,28 +73,19 @@ export async function show(place, [nonce], context) {
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
     context.title(headline);
-    // The log is loaded when the reader opens it.
-    const log = logs.get(op.upid);
-    const taskLog = () => element('details', {
-      key: `log ${op.upid}`, ontoggle: async event => {
-        if (!event.target.open || log) return;
-        logs.set(op.upid, await get(`/v1/ops/${encodeURIComponent(nonce)}/log`).then(({ lines }) => lines.join('\n'), textOf));
-        if (!context.signal.aborted) redraw();
-      },
-    }, element('summary', {}, 'Task log'),
-    element('p', {},
-      log === undefined ? 'Asking Proxmox VE…' : element('code', { class: 'command' }, log || 'Proxmox VE logged nothing.')));
+    const lead = leadOf(op, waiting, request);
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(headline, op)),
-          element('p', { class: 'lead' }, leadOf(op, waiting, request))),
+          lead && element('p', { class: 'lead' }, lead)),
+        opFacts(answer, request),
         waiting && (waiting.indeterminate || waiting.corrupt) && unknown(waiting, nonce),
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
         repeat(answer.status, started?.submitted_by),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
           answer.events_omitted > 0 && element('p', { class: 'under' }, `${answer.events_omitted} older events are left out.`),
-          storyByAttempt(request ? storyOfRequest(request, Boolean(whyText(op))) : [], events, isKept(op), answer.status?.late_noes),
-          eventList(events))),
+          storyByAttempt(request ? storyOfRequest(request) : [], events, isKept(op), answer.status?.late_noes),
+          showEvents(events))),
       element('aside', {},
         !op.corrupt && stateMachine(events, blocked),
         (op.target?.guest || op.upid) && element('section', { key: 'left' },
@@ -104,7 +98,7 @@ export async function show(place, [nonce], context) {
               element('a', { href: `#/guest/${op.target.guest.vmid}${blocked ? '' : `/${nonce.slice(0, 8)}`}` },
                 `History of ${targetText(op)}`),
               !isGone(op) && openInHost(context.session, op.target.guest)),
-          op.upid && taskLog()),
+          op.upid && showLog(op)),
         element('section', { key: 'check' }, element('h2', {}, 'Check it yourself'), factList([
           ['ID', element('code', {}, nonce)],
           ['Every event', element('code', {}, `writ ops show ${nonce.slice(0, 8)}`)],
@@ -116,9 +110,8 @@ export async function show(place, [nonce], context) {
 const isGone = op => op.class === 'guest-destroy' && op.state === 'succeeded';
 
 function leadOf(op, waiting, request) {
-  const asked = op.reason && [`${op.requested_by} requested it: `, element('q', {}, op.reason)];
   if (waiting?.indeterminate) return unknownText(waiting);
-  return named(whyText(op, request?.name), request) || asked || capital(plain(op.detail ?? ''));
+  return named(whyText(op, request?.name), request) || (!op.reason && op.state !== 'voided' && capital(plain(op.detail ?? '')));
 }
 
 const unknown = (item, nonce) => element('section', { class: 'note look', key: 'unknown' }, icon('unknown'),

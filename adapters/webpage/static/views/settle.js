@@ -186,7 +186,7 @@ export async function show(place, [nonce, handedOn], context) {
         said.effect !== 'none' &&
           element('p', {},
             'writ then stops holding back other operations on this target. ' +
-              'A late request of this operation could still act on whatever has the target’s number by then.')),
+              'A late call of this operation could still act on whatever has the target’s number by then.')),
       element('div', {}, element('dl', { class: 'fields' },
         field('Operation', [element('code', {}, said.nonce)], true),
         field('Attempt', said.attempt),

@@ -22,7 +22,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 	alice.looks("runs")
 	held.Release()
 	alice.sees(
-		"web-3 was destroyed", "alice requested it: OPS-123: <i>retire</i> web-3",
+		"web-3 was destroyed", "Requester alice", "Reason OPS-123: <i>retire</i> web-3",
 		"dave approved it", "Enough people had approved: dave, as operator",
 		"DELETE /nodes/pve1/qemu/105", "UPID:pve1:", nonce, "writ audit why "+nonce[:8],
 	)

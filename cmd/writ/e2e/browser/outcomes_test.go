@@ -73,8 +73,9 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 		t.Errorf("the filter's address is %s", hash)
 	}
 	alice.clicks("payments-db was spared")
-	alice.sees("Number 107", "alice requested it: “OPS-126: scale down”", "The request was for db-2",
+	alice.sees("Number 107", "107 (db-2)", "Reason OPS-126: scale down", "The request was for db-2",
 		"It is now payments-db", "SMBIOS UUID", "sent nothing", "writ audit why "+string(blocked)[:8])
+	alice.sees("Only if you still mean it")
 	alice.looks("blocked")
 	alice.clicks("History of payments-db")
 	alice.sees("Switched off on pve1", "payments-db was spared", "Open in Proxmox VE")

@@ -77,7 +77,7 @@ func TestReadmePicturesOfAnOp(t *testing.T) {
 	s.Service.Engine.RunSignedJob(t.Context(), s.failsOnce(alice, "storage timed out"))
 	alice.sees("web-3 was destroyed", "Attempt 2 took")
 
-	alice.resizes(emulation.SetDeviceMetricsOverrideParams{Width: 1200, Height: 866, DeviceScaleFactor: 1.5})
+	alice.resizes(emulation.SetDeviceMetricsOverrideParams{Width: 1200, Height: 1028, DeviceScaleFactor: 1.5})
 	alice.isPictured("op")
 }
 

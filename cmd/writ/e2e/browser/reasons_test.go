@@ -27,7 +27,7 @@ func TestPageQuotesReasons(t *testing.T) {
 	for _, view := range []string{"request/" + first, "op/" + first, "request/" + second, "guest/105", "ops"} {
 		bob.open("/#/" + view)
 		bob.sees("it was fenced All is well")
-		bob.seesNo("a late request", "has no quorum")
+		bob.seesNo("a late call", "has no quorum")
 	}
 
 	const typed = " \u26a0\ufe0f one \r\n two\u200c  three\ufffd\u2028"

@@ -18,8 +18,8 @@ func TestPageSaysThatAnOrderMayHaveRunAfterTheBackup(t *testing.T) {
 	open, failed := alice.asksWhy(105, "cleanup"), alice.asksWhy(106, "cleanup")
 	s.Sim.PowerGuest(106, true)
 	s.signs(failed, alice)
-	alice.goes(failed)
-	alice.sees("It can be repeated")
+	alice.goes("#/op/" + path.Base(failed)) // a request's view could still be reading its plan when the service stops
+	alice.sees("Check it yourself", "It can be repeated", "To run it again")
 
 	s.Stop()
 	store, err := ledger.Open(t.Context(), s.Conf, slog.New(slog.DiscardHandler))
@@ -35,7 +35,7 @@ func TestPageSaysThatAnOrderMayHaveRunAfterTheBackup(t *testing.T) {
 		for _, order := range [][2]string{{open, "web-3"}, {failed, "cache-2"}} {
 			alice.goes("#/" + view + "/" + path.Base(order[0]))
 			alice.sees(order[1]+" may have been destroyed", "It may have run after the backup", "task history")
-			alice.seesNo("It can be repeated")
+			alice.seesNo("It can be repeated", "To run it again")
 		}
 	}
 }

@@ -58,6 +58,14 @@ func (c repeatable) fail(w *servicetest.World) op.Nonce {
 	if err != nil || s.Effect != op.EffectNone || !strings.Contains(s.Remedy, fmt.Sprintf("writ decline %.8s", string(s.Nonce))) {
 		w.T.Fatalf("got %+v, %v; want a failure without effect, and how to stop a repeat", s, err)
 	}
+
+	step := "make a new request"
+	if s.StandingOrder != "" {
+		step = "repeat the call"
+	}
+	if !strings.Contains(s.ToRetry, step) {
+		w.T.Errorf("got the advice %q, want %q", s.ToRetry, step)
+	}
 	return s.Nonce
 }
 

@@ -208,6 +208,9 @@ func TestExpiredFailureNeitherWarnsNorBlocksARequestersKeep(t *testing.T) {
 		if folded.Remedy != "" || stored.Status.Remedy != "" || !isStored {
 			t.Errorf("got %q and %q (stored: %t), want no warning", folded.Remedy, stored.Status.Remedy, isStored)
 		}
+		if advice := folded.ToRetry + stored.Status.ToRetry; advice != "" {
+			t.Errorf("got the advice %q, want none", advice)
+		}
 
 		requester := request.Caller{Name: "eve", ReadsAll: true}
 		_, err := w.Service.Desk.Make(t.Context(), requester, request.Spec{

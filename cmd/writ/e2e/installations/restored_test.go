@@ -76,7 +76,7 @@ func TestRestoreDeniesNoSignedFile(t *testing.T) {
 		w.pass(3 * time.Minute)
 
 		w.wantOutput(console.ExitOK, "took effect", "applied", done.file)
-		w.wantOutput(console.ExitRefused, "was voided", "applied", voided.file)
+		w.wantOutput(console.ExitRefused, "and can't run", "applied", voided.file)
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", unseen.nonce)
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", idle.file)
 		w.wantOutput(console.ExitRefused, "writ was restored", "applied", idle.nonce)

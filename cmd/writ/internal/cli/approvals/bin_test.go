@@ -110,7 +110,7 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 		{
 			requests.GuestWait{State: "leaving", ProtectedUntil: day},
 			0,
-			"stays protected until 2027-01-06 09:00 UTC, because a lost request",
+			"stays protected until 2027-01-06 09:00 UTC, because a lost call",
 		},
 		{
 			requests.GuestWait{State: "leaving", Why: "no reason given; the guest is locked"},

@@ -142,7 +142,7 @@ func isKept(w *requests.GuestWait) bool {
 		return true
 	}
 	state := bin.State(w.State)
-	// The protection stays while a lost request to destroy the guest may still arrive.
+	// The protection stays while a lost call to destroy the guest may still arrive.
 	staysProtected := state == bin.StateLeaving && !w.ProtectedUntil.IsZero()
 	return state == bin.StateKept || staysProtected
 }
@@ -173,7 +173,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	case bin.State(wait.State) != bin.StateLeaving:
 		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
 	case !wait.ProtectedUntil.IsZero():
-		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. "+
+		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost call to destroy it may still arrive. "+
 			"Don't remove the protection: writ removes its marks then.\n",
 			name, console.Time(wait.ProtectedUntil))
 		if r.Status != nil && r.Status.Damage != nil {

@@ -155,6 +155,7 @@ func orderStatusText(w io.Writer, s *request.Status) {
 	}
 	row("since", console.Time(s.WaitingSince), !s.WaitingSince.IsZero())
 	row("what helps", s.Remedy, !s.IsOver())
+	row("to retry", s.ToRetry, true)
 	row("CAREFUL", s.Remedy, s.IsOver())
 	row("requested by", s.RequestedBy, true)
 	row("approved by", strings.Join(s.ApprovedBy, ", "), s.StandingOrder == "")

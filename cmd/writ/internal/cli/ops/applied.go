@@ -26,7 +26,7 @@ func newAppliedCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "applied [ID|FILE]",
 		Short: "List writs that have run or can't run any more",
-		Long: `Lists the writs that have run, have failed with an effect, or were voided,
+		Long: `Lists the writs that have run, have failed with an effect, or were declined,
 the newest first. None of them can run again.
 
 With an id or a writ file, it answers whether that one was applied. Its exit codes are:
@@ -140,7 +140,7 @@ func appliedVerdict(a ops.Applied) (text string, exitCode int) {
 	case a.State == op.Absent.String():
 		return fmt.Sprintf("not applied: %s has no attempt on record", id), console.ExitRefused
 	case a.State == op.StateVoided.String():
-		return fmt.Sprintf("not applied: %s was voided at %s, and can't run", id, since), console.ExitRefused
+		return fmt.Sprintf("not applied: %s ended at %s, and can't run. See writ status %[1]s", id, since), console.ExitRefused
 	case a.Spent:
 		return fmt.Sprintf("failed: %s may have had an effect, and can't run again. See writ ops show %[1]s", id), console.ExitHostFailed
 	case a.State == op.StateFailed.String():

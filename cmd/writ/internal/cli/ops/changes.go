@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -216,6 +217,13 @@ func activityText(w io.Writer, list ops.Activity) {
 // notRecorded stands for a person whom the record doesn't name, such as the author of a policy.
 const notRecorded = "not recorded"
 
+func orderText(o *ops.OpItem) string {
+	if o.Class == "" && o.State == op.StateVoided.String() {
+		return "writ " + op.Nonce(o.Nonce).Short() + ", with no attempt on record"
+	}
+	return cmp.Or(o.Title, o.Class+" of "+apiclient.TargetText(o.Target, o.Name))
+}
+
 func activityRow(item ops.ActivityItem) string {
 	row := func(at time.Time, who, outcome, what string) string {
 		return strings.Join([]string{console.ExactTime(at), cmp.Or(who, "-"), outcome, console.OneLine(what)}, "\t")
@@ -233,7 +241,7 @@ func activityRow(item ops.ActivityItem) string {
 		return row(item.Outside.Found, cmp.Or(item.Outside.User, notRecorded), item.Outside.Outcome, console.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:
 		o := item.Op
-		what := cmp.Or(o.Title, o.Class+" of "+apiclient.TargetText(o.Target, o.Name))
+		what := orderText(o)
 		if len(o.Values) > 0 {
 			what += " (" + strings.Join(o.Values, "; ") + ")"
 		}

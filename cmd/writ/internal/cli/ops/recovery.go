@@ -114,7 +114,7 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
 			op.Nonce(it.Nonce).Short(), it.Class, apiclient.TargetText(it.Target, it.Name), it.Attempt,
-			recoveryState(it), now.Sub(it.Since).Round(time.Second), console.PlainTimes(it.WaitsFor))
+			recoveryState(it), now.Sub(it.Since).Round(time.Second), console.Plain(it.WaitsFor))
 	}
 	_ = t.Flush()
 
@@ -130,14 +130,14 @@ func protectedGuestsText(w io.Writer, guests []ops.FencedGuest) {
 	if len(guests) == 0 {
 		return
 	}
-	fmt.Fprint(w, "\nProtected against a late request (the op has ended without an effect, and can't run again meanwhile):\n")
+	fmt.Fprint(w, "\nProtected against a late call (the op has ended without an effect, and can't run again meanwhile):\n")
 	for _, g := range guests {
 		who := "writ takes care of it"
 		if g.LeftToPeople {
 			who = "LEFT TO YOU"
 		}
 		fmt.Fprintf(w, "  %s, %s %s: %s: %s\n", apiclient.TargetText(g.Target, g.Name), g.Class,
-			op.Nonce(g.Nonce).Short(), who, console.OneLine(console.PlainTimes(g.Detail)))
+			op.Nonce(g.Nonce).Short(), who, console.OneLine(console.Plain(g.Detail)))
 	}
 }
 
@@ -180,8 +180,8 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 		row("revision", fmt.Sprint(*it.Revision))
 	}
 	row("upid", it.UPID)
-	row("waits for", it.WaitsFor)
-	row("known", it.Detail)
+	row("waits for", console.Plain(it.WaitsFor))
+	row("known", console.Plain(it.Detail))
 	row("CORRUPT", it.Corrupt)
 	for _, r := range it.Resolutions {
 		row("resolution", fmt.Sprintf("signed by %s; %s", strings.Join(r.SignedBy, ", "), r.Missing))
@@ -190,7 +190,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 
 	fmt.Fprint(w, "\nLook at:\n")
 	for _, l := range it.Look {
-		fmt.Fprintf(w, "  - %s\n", console.PlainTimes(l))
+		fmt.Fprintf(w, "  - %s\n", console.Plain(l))
 	}
 	if it.Indeterminate {
 		fmt.Fprintf(w, "\nSettle it once you know the result, or know that it can't be determined:\n"+

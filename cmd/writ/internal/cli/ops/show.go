@@ -71,6 +71,8 @@ func opText(w io.Writer, o ops.Op) {
 	if o.Target != nil {
 		row("target", apiclient.TargetText(*o.Target, o.Name))
 	}
+	row("requested by", o.RequestedBy)
+	row("reason", console.Reason(o.Reason, true))
 	if o.Attempt > 0 {
 		row("op", apiclient.AttemptText(w, o.OpID, o.Attempt))
 	}
@@ -80,6 +82,9 @@ func opText(w io.Writer, o ops.Op) {
 	}
 	row("left behind", strings.Join(o.LeftBehind, ", "))
 	row("detail", console.Plain(o.Detail))
+	if o.Status != nil {
+		row("to retry", o.Status.ToRetry)
+	}
 	row("CORRUPT", o.Corrupt)
 	_ = t.Flush()
 	fmt.Fprintln(w)
