@@ -56,7 +56,10 @@ func newRootCmd(c *console.Console) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return apiclient.UseLoginKey(cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			console.WarnOfDroppedTargets(cmd)
+			return apiclient.UseLoginKey(cmd)
+		},
 	}
 	root.Long = root.Short + `
 

@@ -247,7 +247,7 @@ func Strict(root *cobra.Command) {
 	refuseUnknownCommands(root)
 	strictHelp(root)
 	decimalNumbersAndDays(root)
-	warnOfDroppedTargets(root)
+	rememberTargets(root)
 }
 
 // decimalNumbersAndDays makes all flags parse numbers as decimal, and accept days and weeks in

@@ -10,44 +10,53 @@ import (
 // targetFlags name what a command acts on, or reports on.
 var targetFlags = []string{"qemu", "lxc", "vmid", "guest", "volume", "pool", "disk", "snapshot", "archive"}
 
-// warnOfDroppedTargets makes all commands warn if a repeated flag replaces a target. That is no error, because scripts may rely on it.
-func warnOfDroppedTargets(cmd *cobra.Command) {
+// WarnOfDroppedTargets warns of each target that a repeated flag has replaced. That is no error, because scripts may rely on it.
+func WarnOfDroppedTargets(cmd *cobra.Command) {
+	w := SafeWriter{W: cmd.ErrOrStderr()}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		target, isSingle := f.Value.(*singleTarget)
+		if !isSingle {
+			return
+		}
+
+		for _, given := range target.given {
+			if given != target.String() {
+				fmt.Fprintf(w, "Warning: only the last --%s counts, so %s is left out. Run the command once for each.\n", f.Name, given)
+			}
+		}
+	})
+}
+
+// rememberTargets prepares all commands for WarnOfDroppedTargets.
+func rememberTargets(cmd *cobra.Command) {
 	for _, name := range targetFlags {
 		f := cmd.Flags().Lookup(name)
 		if f == nil {
 			continue
 		}
 
-		_, isShared := f.Value.(singleTarget) // by two commands
+		_, isShared := f.Value.(*singleTarget) // by two commands
 		takesOne := f.Value.Type() == "int" || f.Value.Type() == "string"
 		if takesOne && !isShared {
-			f.Value = singleTarget{Value: f.Value, flag: f, cmd: cmd}
+			f.Value = &singleTarget{Value: f.Value}
 		}
 	}
 
 	for _, c := range cmd.Commands() {
-		warnOfDroppedTargets(c)
+		rememberTargets(c)
 	}
 }
 
-// A singleTarget is the value of a flag that only keeps its last target.
+// A singleTarget is the value of a flag that only keeps its last target. It must not point to its command: cobra never frees a
+// flag with a completion, and tests build thousands of commands in one process.
 type singleTarget struct {
 	pflag.Value
 
-	flag *pflag.Flag
-	cmd  *cobra.Command
+	given []string
 }
 
 // Set implements pflag.Value.
-func (s singleTarget) Set(text string) error {
-	dropped := s.String()
-	if err := s.Value.Set(text); err != nil {
-		return err
-	}
-
-	if s.flag.Changed && dropped != s.String() {
-		fmt.Fprintf(SafeWriter{W: s.cmd.ErrOrStderr()}, "Warning: only the last --%s counts, so %s is left out. Run the command once for each.\n",
-			s.flag.Name, dropped)
-	}
-	return nil
+func (s *singleTarget) Set(text string) error {
+	s.given = append(s.given, text)
+	return s.Value.Set(text)
 }
