@@ -34,7 +34,7 @@ func (a *ordersAPI) registerDeclinable() {
 		OperationID: "list-declinable-orders", Path: "/v1/orders/declinable", Summary: "List a guest's orders that can still be declined",
 		Description: "Lists the orders that are queued or running, or can be repeated. " +
 			"It omits open requests, and orders that the caller may not see or decline.",
-	}, DeclinableList{}, "The orders.", nil, route.ScopeRead, route.ScopeRequest, route.ScopeAgent), a.listDeclinable)
+	}, DeclinableList{}, "The orders.", nil, route.ScopeRead, route.ScopeRequest), a.listDeclinable)
 }
 
 func (a *ordersAPI) listDeclinable(ctx context.Context, in *declinableInput) (*declinableOutput, error) {

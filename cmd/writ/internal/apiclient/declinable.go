@@ -88,12 +88,13 @@ func (c *Client) findOrdersOfGuest(ctx context.Context, guest string) (found []o
 	return nil, console.Usagef("%d guests are named %s, so name an order by its id: %s", len(vmids), guest, strings.Join(choices, ", "))
 }
 
-// declinable returns no orders if the service is too old to list them. Such a service takes the path's last word for a wrong id.
+// declinable returns no orders if the caller may not list them, or if the service is too old. Such a service takes
+// the path's last word for a wrong id.
 func (c *Client) declinable(ctx context.Context, guest string) ([]request.Status, error) {
 	list, err := get[requests.DeclinableList](ctx, c, "/v1/orders/declinable?guest="+url.QueryEscape(guest))
 
-	ofOlderService := []int{http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity}
-	if p, ok := errors.AsType[*route.Problem](err); ok && slices.Contains(ofOlderService, p.Status) {
+	cantList := []int{http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity}
+	if p, ok := errors.AsType[*route.Problem](err); ok && slices.Contains(cantList, p.Status) {
 		return nil, nil
 	}
 	return list.Orders, err
