@@ -282,7 +282,7 @@ func (p *person) seesNoDayIfUnknownOrHeld() {
 	}
 	redraw()
 	p.until("sees which outcome is unknown", `() => [...document.querySelectorAll('[data-label=Destroyed]')]
-		.map(day => day.parentNode.querySelector('.what').textContent + ': ' + day.textContent).sort().join() ===
+		.map(day => day.parentNode.querySelector('.what').textContent + ': ' + day.firstChild.textContent).sort().join() ===
 		'cache-2: Now,old-shop: Unknown'`)
 	p.meetsNothing()
 	p.meets(`const answer = await real(path, options)
