@@ -69,11 +69,21 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 		return kept, nil
 	}
 
-	// Without a keep, the answer is about the guest's orders, if it had any.
-	if s.foundNothing() {
+	// Without a keep, the answer is about the guest's orders, if it had any. But a destroyed guest must not seem spared.
+	if s.foundNothing() || (s.failed == nil && d.isDestroyedSince(ctx, s.declined.Status)) {
 		return kept, err
 	}
 	return s.declined, s.failed
+}
+
+// isDestroyedSince reports whether another op has destroyed an order's guest, and no guest has taken its place. The order may be nil.
+func (d *Desk) isDestroyedSince(ctx context.Context, order *Status) bool {
+	if order == nil || d.opThatDestroyedGuest(ctx, order.Target, order.OrderedAt) == "" {
+		return false
+	}
+
+	seen, err := d.keeper.ReadGuestBriefly(ctx, order.Target)
+	return err == nil && !seen.Found
 }
 
 // keepWaiting records the keep of a guest that waits, or has waited.
