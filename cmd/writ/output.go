@@ -91,5 +91,7 @@ func needsOutput(cmd *cobra.Command) bool {
 	isGroup := cmd.HasSubCommands() // it prints a list or its help
 	streamsData := cmd.Name() == "mcp" || (cmd.Name() == "backup" && cmd.Flags().Arg(0) == "-")
 
-	return isHelp || isDryRun || isGroup || streamsData || slices.Contains(readers, cmd.Name())
+	onlyReads := isGroup || slices.Contains(readers, cmd.Name())
+	changesNothing := onlyReads || isHelp || isDryRun
+	return changesNothing || streamsData
 }

@@ -151,7 +151,10 @@ func (o *foundOrder) mayComeAgain(now time.Time) bool {
 // isUndeclinedSpentCall reports whether a tool's call has ended for good without success, and no other caller has said no to it. It
 // ignores an order whose guest has waited, because only a keep bars its repeats.
 func (o *foundOrder) isUndeclinedSpentCall() bool {
-	if o.Call == nil || !o.Op.Spent() || o.Op.State == op.StateSucceeded || o.Op.Keyless() || o.status.Guest != "" {
+	isToolsOrder := o.Call != nil && !o.Op.Keyless()
+	endedWithoutSuccess := o.Op.Spent() && o.Op.State != op.StateSucceeded
+	guestHasWaited := o.status.Guest != ""
+	if !isToolsOrder || !endedWithoutSuccess || guestHasWaited {
 		return false
 	}
 
