@@ -298,17 +298,24 @@ func TestCollectorsGetWhoSaidNoLateAndWhy(t *testing.T) {
 	})
 }
 
+// newFencingWorld has a service user, so that writ can fence a lost call.
+func newFencingWorld(t *testing.T) *servicetest.World {
+	t.Helper()
+	w := servicetest.NewSite(t)
+	addPastTask(w)
+	w.Sim.PowerGuest(911, false)
+	w.Pace = journal.DefaultIntervals() // its fences stand for minutes
+	w.Conf.Host.Proxmox.User = simcluster.ServiceUser
+	w.Conf.Host.Proxmox.PasswordFile = writtest.File(t, "password", simcluster.AddServiceUser(w.Sim))
+	w.Start()
+	return w
+}
+
 func TestLateNoKeepsAWaitingGuestOnceItsFenceIsLifted(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const path = "/nodes/pve1/qemu/911"
-		w := servicetest.NewSite(t)
-		addPastTask(w)
-		w.Sim.PowerGuest(911, false)
-		w.Pace = journal.DefaultIntervals() // its fences stand for minutes
-		w.Conf.Host.Proxmox.User = simcluster.ServiceUser
-		w.Conf.Host.Proxmox.PasswordFile = writtest.File(t, "password", simcluster.AddServiceUser(w.Sim))
-		w.Start()
+		w := newFencingWorld(t)
 
 		w.Call(w.Gateway, "GET", path+"/config") // WantSound expects a client
 		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: path})
