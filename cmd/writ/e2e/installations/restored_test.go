@@ -2,6 +2,7 @@ package installations
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -197,5 +198,27 @@ func TestRestoreDeniesNoClaimedOp(t *testing.T) {
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", claimed.nonce)
 		w.judgeDenials()
 		w.wantNoBreach()
+	})
+}
+
+func TestToolsTaskSaysThatItMayHaveRunAfterTheBackup(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.setUndo(0)
+		x := newTrial(w, combination{destroy: toolsCall}, firstTrialVMID)
+		clocktest.Pass(time.Minute)
+		x.order()
+		w.backUp(nil)
+
+		x.approve()
+		clocktest.Pass(time.Minute)
+		w.wantOutput(console.ExitOK, "took effect", "applied", x.nonce)
+		w.restore(nil)
+		clocktest.Pass(3 * time.Minute)
+
+		var task struct{ Status, ExitStatus string }
+		w.must(w.call(tool, http.MethodGet, x.task.path()+"/status", "", &task))
+		if !strings.Contains(task.ExitStatus, "may have run") {
+			w.T.Errorf("the tool reads %+v", task)
+		}
 	})
 }

@@ -9,6 +9,7 @@ import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
+import { outsideText } from '../static/rows.js';
 import { burstsOf, earlierDecisions, isLeaving, keptText, missingText, objections, rotationWarning } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
@@ -336,4 +337,11 @@ test('the status says whether approvals are missing, even during a halt', () => 
 
 test('an approval is missing if its key expires before the day', () => {
   assert.match(missingText({ status: { waits_for: 'approval' }, signed: 2, needed: 2 }), /^1.approval missing/);
+});
+
+test('a destroy by a lost attempt is not blamed on a user', () => {
+  const destroy = { upid: 'UPID:pve1', user: 'carol@pve' };
+
+  assert.match(outsideText(destroy), /carol@pve/);
+  assert.match(outsideText({ ...destroy, lost_attempt: true }), /^writ .* restored/);
 });

@@ -36,3 +36,15 @@ func TestAgentsReadTheSameOutcomeAsPeople(t *testing.T) {
 		t.Errorf("an agent reads %q, and people %q", got, r.Word())
 	}
 }
+
+func TestAgentsLearnThatARequestMayHaveRun(t *testing.T) {
+	for _, mayHaveRun := range []bool{true, false} {
+		r := requests.OpRequest{Status: &request.Status{Phase: request.PhaseEnded, Outcome: request.OutcomeCanceled, MayHaveRun: mayHaveRun}}
+
+		for _, got := range []string{statusOf(r), new(server).whatWasDone(t.Context(), r)} {
+			if strings.Contains(got, request.MayHaveRunText) != mayHaveRun {
+				t.Errorf("may have run: %t, but an agent reads %q", mayHaveRun, got)
+			}
+		}
+	}
+}
