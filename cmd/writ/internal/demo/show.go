@@ -261,7 +261,7 @@ func eventWords(e op.Event) string {
 	case *op.Failed:
 		return fmt.Sprintf("%s, effect %s: %s", e.Kind, e.Effect, e.Message)
 	case *op.Voided:
-		return "taken back: " + e.Reason
+		return "declined: " + e.Reason
 	case *op.Fenced:
 		row, _ := catalog.Lookup(op.TypeFenced)
 		return catalog.Event{Row: row, Value: e}.Describe()
