@@ -40,7 +40,7 @@ func (f *Flags) CompleteRequests(cmd *cobra.Command) {
 // CompleteGuests makes the shell complete --qemu and --lxc with the guests that the service sees.
 func (f *Flags) CompleteGuests(cmd *cobra.Command) {
 	for _, kind := range []string{"qemu", "lxc"} {
-		err := cmd.RegisterFlagCompletionFunc(kind, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		console.CompleteWith(cmd, kind, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return f.ask(cmd, func(ctx context.Context, c *Client) (words []string) {
 				list, _ := get[ops.GuestList](ctx, c, "/v1/guests") // without an answer there is nothing to complete
 				for _, g := range list.Guests {
@@ -51,9 +51,6 @@ func (f *Flags) CompleteGuests(cmd *cobra.Command) {
 				return words
 			}), cobra.ShellCompDirectiveNoFileComp
 		})
-		if err != nil {
-			panic("writ: internal error: " + err.Error())
-		}
 	}
 }
 

@@ -102,21 +102,6 @@ func strictHelp(root *cobra.Command) {
 	}
 }
 
-// Complete makes the shell complete a flag with these words, even in a comma-separated list.
-func Complete[S ~string](cmd *cobra.Command, flag string, words []S) {
-	err := cmd.RegisterFlagCompletionFunc(flag, func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		before := typed[:strings.LastIndexByte(typed, ',')+1]
-		found := make([]string, len(words))
-		for i, w := range words {
-			found[i] = before + string(w)
-		}
-		return found, cobra.ShellCompDirectiveNoFileComp
-	})
-	if err != nil {
-		panic("writ: internal error: " + err.Error())
-	}
-}
-
 // OneArg requires exactly one argument. what describes it.
 func OneArg(what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
