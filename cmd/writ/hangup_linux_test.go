@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -70,5 +71,29 @@ func TestSetupAndRehearsalsSurviveAClosedPipe(t *testing.T) {
 		if cmd.ProcessState.Exited() != survives {
 			t.Errorf("writ %s: got %v, want an orderly end: %t", name, err, survives)
 		}
+	}
+}
+
+func TestSetupRemovesRootsTokenAfterAClosedPipe(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	ready, interrupt := startPvesim(t, "--guests", "1")
+	defer interrupt()
+
+	reader, pipe, err := os.Pipe()
+	must(t, err)
+	defer pipe.Close()
+	reader.Close()
+
+	cmd := writCommand(t, setupArgs(setupFolder(t), ready, "--no-guest", "--json")...)
+	cmd.Stdout, cmd.Stderr = pipe, pipe // setup prints its progress while the token exists
+	if err := cmd.Run(); err != nil {
+		t.Errorf("got %v, want exit code 0", err)
+	}
+
+	var tokens []struct{ TokenID string }
+	must(t, rootOf(t, ready).Do(t.Context(), http.MethodGet, "/access/users/root@pam/token", nil, &tokens))
+	if len(tokens) > 0 {
+		t.Errorf("root still has the tokens %v", tokens)
 	}
 }

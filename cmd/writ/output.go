@@ -41,12 +41,15 @@ func watchOutput(c *console.Console, root *cobra.Command, args []string) *output
 
 func (o *output) Write(p []byte) (int, error) {
 	n, err := o.to.Write(p)
-	if err == nil || len(p) == 0 || isClosedPipe(err) {
+	if err == nil || len(p) == 0 {
 		return n, err
 	}
 
 	isFatal := needsOutput(o.cmd)
-	o.lost.CompareAndSwap(nil, &lostOutput{err, isFatal})
+	if !isClosedPipe(err) {
+		o.lost.CompareAndSwap(nil, &lostOutput{err, isFatal})
+	}
+
 	if isFatal {
 		return n, err
 	}

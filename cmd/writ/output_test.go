@@ -31,6 +31,7 @@ func TestLostOutput(t *testing.T) {
 		{"keygen --out KEY --no-passphrase", syscall.ENOSPC, 0, "warning: output was lost"},
 		{"--json keygen --out KEY --no-passphrase", syscall.ENOSPC, 0, "warning: output was lost"},
 		{"version", syscall.EPIPE, 0, ""},
+		{"--json keygen --out KEY --no-passphrase", syscall.EPIPE, 0, ""},
 	} {
 		args := strings.Fields(c.line)
 		paths := strings.NewReplacer("EXPORT", exportWithRollback, "KEY", filepath.Join(t.TempDir(), "key"))
