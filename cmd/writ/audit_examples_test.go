@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"mime/quotedprintable"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +22,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -96,6 +99,19 @@ func (f *forgery) edit(typ, pattern, replacement string) *forgery {
 	return f
 }
 
+// claimEarly dates the newest claim before its document becomes valid.
+func (f *forgery) claimEarly(by time.Duration) *forgery {
+	claim := f.last("OpStarted", "")
+	var started op.Started
+	must(f.t, op.Unmarshal(claim.Data, &started))
+	writ, err := signedop.Parse(started.Envelope)
+	must(f.t, err)
+
+	at := writ.UnverifiedDocument().NotBefore.Add(-by)
+	claim.Data = regexp.MustCompile(`"at":"[^"]*"`).ReplaceAll(claim.Data, fmt.Appendf(nil, `"at":%q`, at.Format(time.RFC3339)))
+	return f
+}
+
 // drop removes the events of some types or streams.
 func (f *forgery) drop(names ...string) *forgery {
 	f.events = slices.DeleteFunc(f.events, func(e forgedEvent) bool {
@@ -154,6 +170,18 @@ func wantVerdict(t *testing.T, example *exec.Cmd, pattern string) {
 	}
 }
 
+// asMail encodes a text as writ's mails are encoded, which wraps a seal.
+func asMail(t *testing.T, text string) string {
+	t.Helper()
+	mail := bytes.NewBufferString("From: writ@example.org\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n")
+	body := quotedprintable.NewWriter(mail)
+
+	_, err := body.Write([]byte(text))
+	must(t, err)
+	must(t, body.Close())
+	return mail.String()
+}
+
 func TestCheckExportAgreesWithAudit(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	program := filepath.Join(t.TempDir(), "check-export")
@@ -168,6 +196,7 @@ func TestCheckExportAgreesWithAudit(t *testing.T) {
 	var seal bytes.Buffer
 	run(t.Context(), []string{"audit", "seal", "--export", "-"}, strings.NewReader(sound), &seal, t.Output())
 	kept := []string{"--seals", writtest.File(t, "seals", seal.String())}
+	mailed := []string{"--seals", writtest.File(t, "mail", asMail(t, seal.String()))}
 
 	forge := func() *forgery { return newForgery(t, sound) }
 	destroy := forge().last("OpSucceeded", "guest-destroy").Stream
@@ -179,6 +208,8 @@ func TestCheckExportAgreesWithAudit(t *testing.T) {
 	}{
 		{"sound", sound, kept, "PASSED.*No signatures"},
 		{"written again", forge().rechain().text(), kept, "PASSED"},
+		{"saved on Windows", "\ufeff" + strings.ReplaceAll(sound, "\n", "\r\n"), kept, "PASSED"},
+		{"seal in a mail", sound, mailed, `PASSED.*seals \(1\)`},
 		{"with a rollback", read(t, exportWithRollback), nil, "PASSED.*Without -seals"},
 		{"shortened, without a kept seal", forge().drop("seals").text(), nil, "PASSED"},
 
@@ -235,7 +266,9 @@ func TestCheckOpGivesVerdict(t *testing.T) {
 		{"retry", r(), retried, "PASSED"},
 		{"settled", r(), settled, "PASSED"},
 		{"after a restore", r(), afterRestore, "PASSED.*rollback"},
+		{"signer's clock ahead", r().claimEarly(gate.MaxClockSkew), afterRestore, "PASSED.*clock_skew.* 300 seconds"},
 
+		{"too early", r().claimEarly(gate.MaxClockSkew + time.Second), afterRestore, "FAILED.*while that is valid"},
 		{"no such op", r(), "op-00000000", "FAILED.*one such op"},
 		{"no standing order", v().drop("StandingMade"), standing, "FAILED.*standing order"},
 		{"other audience", r().drop("ledger"), afterRestore, "FAILED.*document"},

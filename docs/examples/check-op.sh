@@ -177,8 +177,15 @@ check_claim() {
   jq -r .payload envelope.json | base64 -d > document.json
   digest=$(sum < document.json)
   holds '$e.payload_sha256 == $digest and $d.nonce == $nonce and $d.audience == $audience and
-    $e.intent == ($d | {class, target, params}) and $e.role == $d.role and
-    $e.at[0:19] >= $d.not_before[0:19] and $e.at[0:19] < $d.expires_at[0:19]'
+    $e.intent == ($d | {class, target, params}) and $e.role == $d.role and $e.at[0:19] < $d.expires_at[0:19]'
+
+  # A signer's clock may be ahead by the policy's clock_skew. That is 30 seconds by default, and five minutes at most.
+  # In other zones than UTC, jq 1.6 adds an hour in summer.
+  early=$(TZ=UTC jq --slurpfile d document.json '[$d[0].not_before, .at] | map(.[0:19] + "Z" | fromdate) | .[0] - .[1]' "$event")
+  test "$early" -le 300
+  if [ "$early" -gt 0 ]; then
+    remind "the policy's clock_skew, because the op began $early seconds early"
+  fi
 
   order=$(jq -r '.standing_order // ""' document.json)
   if [ -n "$order" ]; then check_standing; else check_envelope op "$event"; fi

@@ -8,6 +8,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -113,6 +114,10 @@ func (l *ledger) read(export *bufio.Reader) error {
 		if len(text) == 0 {
 			return fmt.Errorf("the export ends without a manifest: %w", err)
 		}
+
+		// Programs on Windows may add a byte-order mark, and change the line ends.
+		text = bytes.TrimPrefix(text, []byte("\ufeff"))
+		text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 
 		var next line
 		err = decode(text, &next)
@@ -297,6 +302,9 @@ func (l *ledger) checkRecordedSeal(e line) error {
 // sealForm also matches the beginning of a damaged seal, so that none is skipped.
 var sealForm = regexp.MustCompile(`writ-seal(?:\s+v1\s+([0-9a-f]{16})\s+([0-9]{1,19})\s+([0-9a-f]{64}))?`)
 
+// mailWraps joins the lines that a mail has wrapped as quoted-printable.
+var mailWraps = strings.NewReplacer("=\r\n", "", "=\n", "")
+
 // checkKeptSeals compares the seals in a file, and says how much they cover.
 func (l *ledger) checkKeptSeals(path string) (string, error) {
 	text, err := os.ReadFile(path) //nolint:gosec // the user names the file
@@ -305,7 +313,7 @@ func (l *ledger) checkKeptSeals(path string) (string, error) {
 	}
 
 	var covered uint64
-	seals := sealForm.FindAllStringSubmatch(string(text), -1)
+	seals := sealForm.FindAllStringSubmatch(mailWraps.Replace(string(text)), -1)
 	for i, seal := range seals {
 		events, err := strconv.ParseUint(seal[2], 10, 64)
 		switch {
