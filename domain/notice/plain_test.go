@@ -20,6 +20,7 @@ func TestRewordStopsAtAPersonsReason(t *testing.T) {
 func TestRewordNamesCallsAndVoids(t *testing.T) {
 	for recorded, want := range map[string]string{
 		"the request never took effect":               "the call never took effect",
+		"whether the request may still be pending":    "whether the call may still be pending",
 		"the fence against a late request is raised":  "a late call is being blocked",
 		"nonce: the writ was taken back: wrong guest": "the writ was declined: wrong guest",
 		"taken back before it ran: a lost request":    "it can never run: a lost request",

@@ -222,7 +222,7 @@ func (a *app) showClaim(res signedop.Resolution, it *ops.RecoveryItem) {
 	}
 	fmt.Fprint(w, "\n  Have you looked at:\n")
 	for _, l := range it.Look {
-		fmt.Fprintf(w, "    - %s\n", l)
+		fmt.Fprintf(w, "    - %s\n", console.Plain(l))
 	}
 	fmt.Fprintln(w)
 }
