@@ -180,7 +180,7 @@ check_claim() {
     $e.intent == ($d | {class, target, params}) and $e.role == $d.role and $e.at[0:19] < $d.expires_at[0:19]'
 
   # A signer's clock may be ahead by the policy's clock_skew. That is 30 seconds by default, and five minutes at most.
-  # In other zones than UTC, jq 1.6 adds an hour in summer.
+  # Without TZ=UTC, jq 1.6 adds an hour during daylight saving time.
   early=$(TZ=UTC jq --slurpfile d document.json '[$d[0].not_before, .at] | map(.[0:19] + "Z" | fromdate) | .[0] - .[1]' "$event")
   test "$early" -le 300
   if [ "$early" -gt 0 ]; then

@@ -23,7 +23,7 @@ func Complete[S ~string](cmd *cobra.Command, flag string, words []S) {
 // CompleteWith makes the shell complete a flag with the words that a function returns.
 func CompleteWith(cmd *cobra.Command, flag string, complete cobra.CompletionFunc) {
 	// Cobra never frees a registered flag, nor what it points to. A process that runs thousands of commands, as the tests do,
-	// would spend most of its time in the garbage collector.
+	// would spend much of its time in the garbage collector.
 	if !shellWantsCompletions() {
 		return
 	}
