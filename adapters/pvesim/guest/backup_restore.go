@@ -191,10 +191,18 @@ func (r *restore) allocate(n *cluster.Node, sl *targetDisk) string {
 		return text
 	}
 	st := r.s.storages.Stores[sl.store]
+	if st.Type == "iscsi" || st.Type == "iscsidirect" {
+		return "can't allocate space in iscsi storage"
+	}
+
 	format := sl.format
 	if !st.FileBased() || !slices.Contains([]string{"raw", "qcow2", "vmdk"}, format) {
 		format = "raw"
 	}
+	if isCloudInit(sl.drive) {
+		return r.allocateCloudInit(n, sl, format)
+	}
+
 	sl.volid = r.s.storages.Allocate(st, n, r.kind, r.vmid, format, sl.size)
 	r.made = append(r.made, sl.volid)
 	return ""

@@ -139,9 +139,8 @@ func (r *restore) planDisksOfVM(t *cluster.Task) string {
 	for _, k := range slices.SortedFunc(maps.Keys(r.header.Config), cluster.ByDriveOrder) {
 		drive := r.header.Config[k]
 		volid, _, _ := strings.Cut(drive, ",")
-		isDisk := cluster.DriveKey.MatchString(k) && !strings.Contains(drive, "media=cdrom")
 		inArchive := cluster.Option(drive, "backup") != "0" && strings.Contains(volid, ":")
-		if !isDisk || !inArchive {
+		if !isDiskOrCloudInit(k, drive) || !inArchive {
 			continue
 		}
 
@@ -181,20 +180,7 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 		return unwritable(t.Node, cluster.QEMU, r.vmid, t.PID)
 	}
 
-	before := g.Conf
-	var doomed []string
-	for _, k := range slices.SortedFunc(maps.Keys(before.Values), cluster.ByDriveOrder) {
-		volid, _, _ := strings.Cut(before.Values[k], ",")
-		if cluster.DriveKey.MatchString(k) && r.s.storages.OwnerOf(t.Node, volid) == r.vmid &&
-			slices.ContainsFunc(r.disks, func(sl targetDisk) bool { return sl.key == k }) {
-			doomed = append(doomed, volid)
-		}
-	}
-	for i := range before.Snapshots {
-		if v := before.Snapshots[i].VMState; v != "" {
-			doomed = append(doomed, v)
-		}
-	}
+	doomed, cleanupFailure := r.replacedVolumes(t.Node, g.Conf)
 
 	if r.overwrites {
 		r.overwritten(t, g)
@@ -214,6 +200,9 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 			return ""
 		}))
 	}
+	if cleanupFailure != "" {
+		plan = append(plan, cluster.Instant(cluster.StageFree+strconv.Itoa(len(doomed)), 0, func(*cluster.Task) string { return cleanupFailure }))
+	}
 
 	for i := range r.disks {
 		sl := &r.disks[i]
@@ -230,9 +219,39 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 	return ""
 }
 
+// replacedVolumes returns the old volumes that a restore frees. The clean-up fails at the first drive whose storage was removed.
+// (qemu-server: PVE::QemuServer#restore_cleanup_oldconf)
+func (r *restore) replacedVolumes(n *cluster.Node, before cluster.GuestConfig) (volids []string, failure string) {
+	for _, k := range slices.SortedFunc(maps.Keys(before.Values), cluster.ByDriveOrder) {
+		volid, _, _ := strings.Cut(before.Values[k], ",")
+		onStorage := strings.Contains(volid, ":") && !strings.HasPrefix(volid, "/")
+		if !isDiskOrCloudInit(k, before.Values[k]) || !onStorage {
+			continue
+		}
+		if store := storage.StorageOf(volid); r.s.storages.Stores[store] == nil {
+			return volids, "storage '" + store + "' does not exist"
+		}
+
+		isRestored := slices.ContainsFunc(r.disks, func(sl targetDisk) bool { return sl.key == k })
+		if isRestored && r.s.storages.OwnerOf(n, volid) == r.vmid {
+			volids = append(volids, volid)
+		}
+	}
+
+	for i := range before.Snapshots {
+		if v := before.Snapshots[i].VMState; v != "" {
+			volids = append(volids, v)
+		}
+	}
+	return volids, ""
+}
+
 func (r *restore) extractVM(t *cluster.Task) string {
 	for i := range r.disks {
 		sl := &r.disks[i]
+		if isCloudInit(sl.drive) {
+			continue // the backup has no data for it
+		}
 		path := r.s.storages.Stores[sl.store].FilePath(sl.volid)
 		t.Print("map 'drive-" + sl.key + "' to '" + path + "' (write zeros = 0)")
 	}

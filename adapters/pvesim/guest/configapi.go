@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
 func guestConfig(kind cluster.GuestKind) func(*call) {
@@ -282,19 +283,28 @@ func (c *call) deleteKey(g *Guest, key string) string {
 	case !disk && g.Kind == cluster.LXC && cluster.DriveKey.MatchString(key) && strings.Contains(volid, ":"):
 		g.Conf.AddUnused(volid) // a container also lists the volumes of others
 	case !disk:
+	case g.Kind == cluster.QEMU && cluster.DriveKey.MatchString(key) && c.s.storages.Stores[storage.StorageOf(volid)] == nil:
+		// A disk on a removed storage doesn't become an unused one.
+	case isCloudInit(v):
+		c.freeVolume(g, volid)
 	case cluster.UnusedKey.MatchString(key) || forced:
 		if g.Conf.Refers(volid) {
 			g.Conf.Values[key] = v
 			return "unable to delete '" + volid + "' - volume is still in use (snapshot?)"
 		}
-		if _, vol := c.s.storages.Volume(g.Node, volid); vol != nil {
-			vol.Drop()
-			c.s.recordEffectOfCall(c.Auth, cluster.VolumeFreed, g, volid)
-		}
+		c.freeVolume(g, volid)
 	default:
 		g.Conf.AddUnused(volid)
 	}
 	return ""
+}
+
+// freeVolume deletes a guest's volume, if it exists.
+func (c *call) freeVolume(g *Guest, volid string) {
+	if _, vol := c.s.storages.Volume(g.Node, volid); vol != nil {
+		vol.Drop()
+		c.s.recordEffectOfCall(c.Auth, cluster.VolumeFreed, g, volid)
+	}
 }
 
 // dropFromBootOrder takes a deleted device out of the boot order. (qemu-server: PVE::API2::Qemu#update_vm_api)
