@@ -75,6 +75,7 @@ func (x *planner) describeBackups(ctx context.Context) {
 		if why := x.seen.Archive.Unproven; why != "" {
 			addNote(&subject.PlanItem, op.NoteUnproven+strings.ReplaceAll(why, ";", ",")) // a semicolon ends a note
 		}
+		x.noteMissingVolumes(subject)
 		x.noteShortages(ctx, subject)
 		if subject.err != nil {
 			addNote(&subject.PlanItem, op.NoteUnread)
@@ -99,6 +100,25 @@ func (x *planner) describeBackups(ctx context.Context) {
 			addNote(&b.PlanItem, op.NoteOwnerUnchecked+", as newer ones were")
 		}
 		x.addRemaining(b.PlanItem)
+	}
+}
+
+// noteMissingVolumes notes the volumes that a container is missing on its restore's destination. The host may give such a name to a
+// new volume, and then deletes that volume as the old one.
+func (x *planner) noteMissingVolumes(b *backup) {
+	if x.seen.Type != op.LXC {
+		return
+	}
+
+	var missing []string
+	for _, volid := range x.seen.Volumes {
+		if x.seen.IsMissing(volid) && strings.HasPrefix(volid, x.in.Params.Storage+":") {
+			missing = append(missing, volid)
+		}
+	}
+
+	if len(missing) > 0 {
+		addNote(&b.PlanItem, op.NoteNameReused+strings.Join(missing, ", "))
 	}
 }
 

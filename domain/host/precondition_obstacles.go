@@ -14,6 +14,7 @@ import (
 // should.
 func obstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	why := needsRoot(seen) // first, because removing the others wouldn't help
+	why = append(why, restoreFails(seen)...)
 	why = append(why, storagesOff(seen)...)
 	for _, c := range in.About().Needs {
 		why = append(why, obstacle(c, in, seen)...)
@@ -33,6 +34,15 @@ func needsRoot(seen op.Observed) op.Obstacles {
 	return op.Obstacles{op.Obstaclef(op.FieldRootOnly, "only root@pam can restore %s, and writ uses a token. "+
 		"As root@pam, restore to a free VMID through the gateway. Or keep the VMID with %s on node %s, which raises the alarm for a bypass",
 		list(seen.Archive.RootOnly), command, seen.Node)}
+}
+
+// restoreFails returns an obstacle if the host would lose the guest, even though the destinations are active.
+func restoreFails(seen op.Observed) op.Obstacles {
+	if seen.Archive == nil || len(seen.Archive.Failures) == 0 {
+		return nil
+	}
+	return op.Obstacles{op.Obstaclef(op.FieldRestore,
+		"the restore would fail, and could lose the guest, because %s", strings.Join(seen.Archive.Failures, ". Also, "))}
 }
 
 // storagesOff returns an obstacle if a restore can only fail. The host deletes a machine's disks before it activates the storages

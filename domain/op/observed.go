@@ -186,6 +186,8 @@ type VolumeSeen struct {
 	// is unknown. Neither is recorded.
 	StoragesOff       []string `json:"-"`
 	StoragesUnchecked []string `json:"-"`
+	// Failures says what else would make that restore fail half-way, each with a way around. It isn't recorded.
+	Failures []string `json:"-"`
 	// Unproven says why the destinations of that restore aren't proven to work. It isn't recorded.
 	Unproven string `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.

@@ -24,6 +24,7 @@ const (
 	FieldStorageOff = "storage_off"   // a storage that must take the disks of a restore
 
 	FieldDestination = "destination" // such a storage that isn't proven to work
+	FieldRestore     = "restore"     // any other cause for which a restore would fail half-way
 )
 
 // An Obstacle is something that stops an op. Only its field may decide anything. Records and the API hold it as one string,

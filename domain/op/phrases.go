@@ -28,6 +28,8 @@ const (
 	NoteUncheckedStorages = "can't tell the state of storage "
 	// NoteUnproven precedes the reason why a restore's destinations aren't proven to work.
 	NoteUnproven = "destination unproven: "
+	// NoteNameReused precedes a container's missing volumes, whose names a restore may give to new ones.
+	NoteNameReused = "may reuse the name of the missing "
 	// NoteTooLarge is NoteNoRoom for thick storages, where the restore is bound to fail.
 	NoteTooLarge = "doesn't fit on storage "
 	// NoteNoRoom precedes the storages that have less room than a restore's disks.

@@ -138,6 +138,14 @@ func (p Plan) destinationWarnings(archive PlanItem) (all []Warning) {
 		all = append(all, unprovenWarning(unchecked, cause))
 	}
 
+	if volumes := archive.noteAfter(NoteNameReused); volumes != "" {
+		all = append(all, Warning{
+			Title: "The container is missing " + volumes,
+			Text: "If a new volume gets the same name, the restore fails, and Proxmox VE deletes the container. " +
+				"Choose another storage, or restore the backup again after such a failure.",
+		})
+	}
+
 	if storages := archive.noteAfter(NoteTooLarge); storages != "" {
 		loss := "the machine is then lost"
 		if p.Target.Guest != nil && p.Target.Guest.Type == LXC {

@@ -206,7 +206,7 @@ func (d *Desk) refreshWaitsAtRisk(ctx context.Context, epoch uint64, in op.Inten
 
 // reviewObstacles refuses a draft whose obstacles will stay, and drops those that will be gone when its op runs.
 func (d *Desk) reviewObstacles(ctx context.Context, r *draftRequest) error {
-	if i := r.plan.Obstacles.Index(op.FieldRootOnly, op.FieldStorageOff); i >= 0 { // no approval or shutdown cures these
+	if i := r.plan.Obstacles.Index(op.FieldRootOnly, op.FieldRestore, op.FieldStorageOff); i >= 0 { // no approval or shutdown cures these
 		return refused(reasonNotNow, "", "%s", r.plan.Obstacles[i].Text)
 	}
 

@@ -35,7 +35,7 @@ func destroyDriver() *Driver {
 // observeDestroy is observeRemoval. It also reads the HA resource and the replication jobs, with which the host refuses to destroy
 // the guest without purge (qemu-server API2/Qemu.pm#destroy_vm, pve-container API2/LXC.pm#destroy_vm).
 func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
-	seen, err := observeRemoval(ctx, h, a)
+	seen, _, err := observeRemoval(ctx, h, a)
 	if err != nil || !seen.Found {
 		return seen, err
 	}

@@ -12,19 +12,20 @@ import (
 )
 
 // observeRemoval is observeGuest for classes that remove a guest's volumes. It also finds out who else uses them, because
-// the host doesn't check.
-func observeRemoval(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+// the host doesn't check. It returns the guest's configuration, too.
+func observeRemoval(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, inventory.GuestConfig, error) {
 	t := a.Intent.Target
 	seen, config, err := h.ReadGuestConfig(ctx, t)
 	if err != nil || !seen.Found {
-		return seen, err
+		return seen, config, err
 	}
+
 	stray := a.Intent.Params.DestroyUnreferencedDisks
 	whole, err := inventory.ObserveVolumes(ctx, h, *t.Guest, seen, config, stray != nil && *stray)
 	if err != nil {
-		return seenOrUnsettled(t, seen, err)
+		whole, err = seenOrUnsettled(t, seen, err)
 	}
-	return whole, nil
+	return whole, config, err
 }
 
 // seenOrUnsettled returns seen, unless the search for other users of the guest's volumes has failed.

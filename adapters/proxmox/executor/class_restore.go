@@ -88,7 +88,7 @@ func guestsPath(node string, typ op.GuestType) string {
 // observeRestore reads the guest and the backup that replaces it.
 func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	ctx = h.ReadOnce(ctx) // the old and the new disks share the check of a storage, which is slow while that is off
-	seen, err := observeRemoval(ctx, h, a)
+	seen, config, err := observeRemoval(ctx, h, a)
 	if _, disksUnread := errors.AsType[*inventory.UnsettledError](err); disksUnread { // another storage wouldn't help
 		return seen, fmt.Errorf("%w. If that lasts, restore to a free VMID", err)
 	}
@@ -111,7 +111,7 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	}
 
 	if seen.Archive != nil {
-		err = checkArchive(ctx, h, a, seen)
+		err = checkArchive(ctx, h, a, seen, config)
 		if err != nil {
 			return op.Observed{}, err
 		}

@@ -22,8 +22,9 @@ const (
 	destinationsTimeout = 24 * time.Second
 )
 
-// checkArchive adds to seen.Archive what would make its restore fail: its settings, and the storages that must take its disks.
-func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) error {
+// checkArchive adds to seen.Archive what would make its restore fail: its settings, the present drives, and the storages that must
+// take its disks.
+func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed, present inventory.GuestConfig) error {
 	launches := a.Nonce != ""
 	archive, unread := archiveInTime(ctx, h, seen, launches)
 	if inventory.HadNoTurn(unread) {
@@ -31,17 +32,24 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	}
 	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
 
+	failures, unchecked := h.RestoreFailures(ctx, seen, present, archive, a.Intent.Params)
+	seen.Archive.Failures = failures
+
 	// With a named storage, an unreadable configuration only warrants the plan's warning, because this may be the only backup.
 	if unread != nil && a.Intent.Params.Storage == "" {
 		seen.Archive.Unproven = "only the backup's configuration names the storage, and it can't be read: " + hostsReason(unread)
 	} else {
 		checkDestinations(ctx, h, seen, archive.Targets(a.Intent.Params))
 	}
+	if unchecked != nil && seen.Archive.Unproven == "" {
+		seen.Archive.Unproven = "the list of storages can't be read: " + unchecked.Error()
+	}
 
 	// An attempt without proof gets an error, however the check has failed. The engine then looks again, and in the end records an
-	// interruption, so the order can still run later. A storage that is off ends the attempt anyway, as an obstacle.
+	// interruption, so the order can still run later. A restore that must fail ends the attempt anyway, as an obstacle.
+	mustFail := len(seen.Archive.StoragesOff) > 0 || len(failures) > 0
 	outOfTime := ctx.Err() != nil // the next read's error wouldn't name the storage
-	if why := host.UnprovenDestination(seen); (launches || outOfTime) && why.Exists() && len(seen.Archive.StoragesOff) == 0 {
+	if why := host.UnprovenDestination(seen); (launches || outOfTime) && why.Exists() && !mustFail {
 		return errors.New(why.Text)
 	}
 	return nil

@@ -1,0 +1,146 @@
+package executor_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+type driveSettings = map[string]string
+
+const (
+	cloudInitImage = "local-lvm:vm-107-cloudinit"
+	cloudInitDrive = cloudInitImage + ",media=cdrom"
+)
+
+// A drivesCase is a machine's restore, with its additional drives in the backup and at present.
+type drivesCase struct {
+	backup, present driveSettings
+	onto            string
+	imageMissing    bool
+	fails           bool
+}
+
+func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
+	t.Helper()
+	r := proxmoxtest.NewClassRig(t, false)
+	r.NAS()
+	for _, s := range []pvesim.Storage{
+		{ID: "san", Type: "iscsi"},
+		{ID: "direct", Type: "iscsidirect"},
+		{ID: "disabled", Type: "dir", Disabled: true},
+		{ID: "dead", Type: "dir", Offline: true},
+	} {
+		s.Content = []string{"images"}
+		r.Sim.AddStorage(s)
+	}
+
+	r.Guest(pvesim.QEMU)
+	if !c.imageMissing {
+		r.Add(r.Sim.AddVolume(pvesim.Volume{Node: "pve1", VolID: cloudInitImage, VMID: 107, Size: 4 << 20}))
+	}
+	r.Sim.EditGuest(107, c.backup)
+	in := proxmoxtest.RestoreOf(pvesim.QEMU, r.Backup(107))
+	in.Params.Storage = c.onto
+
+	for key := range c.backup {
+		r.Sim.EditGuest(107, driveSettings{key: ""})
+	}
+	r.Sim.EditGuest(107, c.present)
+	return r, in
+}
+
+// The test sends each restore despite its obstacles, to compare them with what the host does.
+func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
+	lun := driveSettings{"scsi5": "san:0.0.1.scsi-36001,size=1G"}
+	inIDE := driveSettings{"ide2": cloudInitDrive}
+	inSCSI := driveSettings{"scsi5": cloudInitDrive}
+
+	for name, c := range map[string]drivesCase{
+		"removed: disk":         {present: driveSettings{"scsi5": "old:vm-107-disk-5"}, fails: true},
+		"removed: backup=0":     {present: driveSettings{"scsi5": "old:vm-107-disk-5,backup=0"}, fails: true},
+		"removed: foreign disk": {present: driveSettings{"scsi5": "old:vm-999-disk-0"}, fails: true},
+		"removed: cloud-init":   {present: driveSettings{"scsi5": "old:vm-107-cloudinit,media=cdrom"}, fails: true},
+		"removed: unused disk":  {present: driveSettings{"unused0": "old:vm-107-disk-5"}},
+		"removed: ISO image":    {present: driveSettings{"ide2": "old:iso/debian.iso,media=cdrom"}},
+		"device":                {present: driveSettings{"scsi5": "/dev/disk/by-path/pci-0000:00:17.0-ata-1"}},
+		"disabled storage":      {present: driveSettings{"scsi5": "disabled:107/vm-107-disk-5.raw"}},
+		"dead storage":          {present: driveSettings{"scsi5": "dead:107/vm-107-disk-5.raw"}},
+
+		"LUN":                      {backup: lun, present: lun, fails: true},
+		"LUN onto another storage": {backup: lun, present: lun, onto: "local-lvm"},
+		"LUN with backup=0":        {backup: driveSettings{"scsi5": lun["scsi5"] + ",backup=0"}},
+		"onto iscsidirect":         {onto: "direct", fails: true},
+
+		"cloud-init: moved":                {backup: inIDE, present: inSCSI, fails: true},
+		"cloud-init: unused":               {backup: inIDE, present: driveSettings{"unused0": cloudInitImage}, fails: true},
+		"cloud-init: same slot":            {backup: inIDE, present: inIDE},
+		"cloud-init: new":                  {present: inSCSI},
+		"cloud-init: onto another storage": {backup: inIDE, present: inSCSI, onto: "nas"},
+		"cloud-init: missing":              {backup: inIDE, present: inSCSI, imageMissing: true},
+		"cloud-init: in a restored slot": {
+			backup: driveSettings{"ide2": cloudInitDrive, "scsi5": "local-lvm:vm-107-disk-5,size=1G"}, present: inSCSI,
+		},
+		"cloud-init: onto its storage": {
+			backup: driveSettings{"ide2": "nas:107/vm-107-cloudinit.raw,media=cdrom"}, present: inSCSI, onto: "local-lvm", fails: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, in := c.prepare(t)
+
+			_, why := r.Look(in)
+			if strings.HasPrefix(why, op.FieldRestore+":") != c.fails || (why != "") != c.fails {
+				t.Errorf("got the obstacles %q, want a refusal: %t", why, c.fails)
+			}
+
+			ending := r.Order(in).Play()
+			g, _ := r.Sim.Guest(107)
+			if lost := g.Config["scsi0"] == ""; lost != c.fails {
+				t.Errorf("got the configuration %v, want a lost machine: %t (%s)", g.Config, c.fails, ending.Reasons())
+			}
+		})
+	}
+}
+
+func TestUnreadableBackupAddsNoRefusal(t *testing.T) {
+	drives := driveSettings{"ide2": cloudInitDrive}
+	r, in := drivesCase{backup: drives, present: drives, onto: "local-lvm"}.prepare(t)
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: "/nodes/*/vzdump/extractconfig", Status: 500, Reason: "bad header", Times: -1})
+
+	if _, why := r.Look(in); why != "" {
+		t.Errorf("got the obstacles %q, want none", why)
+	}
+}
+
+func TestRestoreWarnsOfContainersMissingVolume(t *testing.T) {
+	const volid = "local-lvm:vm-107-disk-0"
+	for _, c := range []struct {
+		kind           pvesim.Kind
+		onto           string
+		missing, warns bool
+	}{
+		{kind: pvesim.LXC, onto: "local-lvm", missing: true, warns: true},
+		{kind: pvesim.LXC, onto: "local-lvm"},
+		{kind: pvesim.LXC, onto: "nas", missing: true},
+		{kind: pvesim.QEMU, onto: "local-lvm", missing: true},
+	} {
+		r := proxmoxtest.NewClassRig(t, false)
+		r.NAS()
+		r.Guest(c.kind)
+		in := proxmoxtest.RestoreOf(c.kind, r.Backup(107))
+		in.Params.Storage = c.onto
+		if c.missing {
+			r.Sim.DropVolume("pve1", volid)
+		}
+
+		p := r.Plan(in)
+		if got := fmt.Sprint(p.Warnings()); len(p.Obstacles) > 0 || strings.Contains(got, volid) != c.warns {
+			t.Errorf("%+v: got the obstacles %q and the warnings %s", c, p.Obstacles, got)
+		}
+	}
+}
