@@ -281,6 +281,9 @@ type Options struct {
 	CallTimeout time.Duration
 	// Logger may be nil.
 	Logger *slog.Logger
+	// Unfinished is for the target of a copy. Create then makes a ledger that Open rejects without
+	// this option, until [Store.Finish] has succeeded.
+	Unfinished bool
 }
 
 const (

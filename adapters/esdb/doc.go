@@ -43,6 +43,6 @@
 // truncated, by a person or by $maxAge, $maxCount or $tb, is reported as corrupt as soon as that shows:
 // when its first readable event is not revision 0, or when its first append returns another revision.
 //
-// The first event of the stream [LedgerStream] is the ledger's own record. ReadAll, Subscribe and
-// ReadStream hide this stream, and appends to it are rejected.
+// The first event of the stream [LedgerStream] is the ledger's own record. In a copy, the second says that
+// it is finished. ReadAll, Subscribe and ReadStream hide this stream, and appends to it are rejected.
 package esdb

@@ -41,6 +41,8 @@ type identity struct {
 	OldestWriter int    `json:"oldest_writer"`
 	Ledger       string `json:"ledger"`
 	Store        string `json:"store"` // identifies this copy of the ledger
+	// Copy means that the ledger is unfinished until copyFinished follows. It is part of the record, so no crash can separate the two.
+	Copy bool `json:"copy,omitzero"`
 }
 
 var sixteenHex = regexp.MustCompile(`^[0-9a-f]{16}$`)
@@ -78,7 +80,9 @@ func Create(ctx context.Context, o Options, ledger eventstore.LedgerID) error {
 	}
 	var store [8]byte
 	_, _ = rand.Read(store[:]) // never fails
-	data, err := json.Marshal(identity{Format: format, OldestWriter: format, Ledger: string(ledger), Store: hex.EncodeToString(store[:])})
+	data, err := json.Marshal(identity{
+		Format: format, OldestWriter: format, Ledger: string(ledger), Store: hex.EncodeToString(store[:]), Copy: o.Unfinished,
+	})
 	if err != nil {
 		return refuse(err)
 	}

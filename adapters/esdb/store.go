@@ -53,6 +53,10 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 				id.Ledger, id.Store, s.id.Ledger, s.id.Store,
 			)
 		}
+
+		if id.Copy && !o.Unfinished {
+			return c.checkFinished(ctx, l)
+		}
 		return nil
 	}
 

@@ -27,6 +27,8 @@ const (
 	ownerFile  = "writ-owner"  // only for error messages: the lock is pebble's
 	endFile    = "writ-end"    // a position that the ledger has reached
 	damageFile = "writ-damage" // the damage found while the ledger was open
+
+	unfinishedFile = "writ-unfinished" // exists until a copy into the folder is complete
 )
 
 // A marker is the content of markerFile.

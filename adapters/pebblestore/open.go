@@ -101,13 +101,19 @@ func create(dir string, ledger eventstore.LedgerID, o Options, fill func(*pebble
 		return errors.Join(err, g.Unlock())
 	}
 
+	if o.Unfinished {
+		if err := writeFile(o.FS, dir, unfinishedFile, []byte(unfinishedText)); err != nil {
+			return err
+		}
+	}
+
 	// Write the marker last: without it the folder isn't a ledger.
 	m := marker{format: formatVersion, oldestWriter: formatVersion, ledger: ledger}
 	return writeFile(o.FS, dir, markerFile, m.encode())
 }
 
 // Open opens a ledger. It rejects a folder that doesn't exist, is empty, isn't a ledger, needs a
-// newer program, or is open in another process. It returns an *eventstore.CorruptError if
+// newer program, is unfinished, or is open in another process. It returns an *eventstore.CorruptError if
 // events are missing, or if the tables it checks are damaged (see Options.CheckAtOpen).
 // A rejected folder keeps all its files.
 //
@@ -122,6 +128,12 @@ func Open(dir string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !o.Unfinished {
+		if err := checkFinished(o.FS, dir); err != nil {
+			return nil, fmt.Errorf("open ledger %s: %w", dir, err)
+		}
+	}
+
 	s, err := hold(context.Background(), dir, m, o)
 	if err != nil {
 		return nil, err

@@ -37,6 +37,9 @@ type Options struct {
 	CheckAtOpen int64
 	// Reserve is how many bytes of the disk compactions leave free. 0: 64 MiB.
 	Reserve uint64
+	// Unfinished is for the target of a copy. Create then makes a ledger that Open rejects without
+	// this option, until [Store.Finish] has succeeded.
+	Unfinished bool
 	// FS replaces the disk in tests. Nil: the operating system's.
 	FS vfs.FS
 

@@ -23,6 +23,7 @@ type storeMethods interface {
 	SyncTimes() (count uint64, within map[float64]uint64, sum float64)
 	HaltReason() error
 	LedgerID() eventstore.LedgerID
+	Finish() error
 	Close() error
 	Head(ctx context.Context, stream eventstore.StreamID) (eventstore.Recorded, error)
 	ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error]
@@ -89,6 +90,9 @@ func (s *Store) HaltReason() error { return s.impl.HaltReason() }
 
 // LedgerID implements [eventstore.Store].
 func (s *Store) LedgerID() eventstore.LedgerID { return s.impl.LedgerID() }
+
+// Finish records that a copy is complete: see [Options.Unfinished]. It is idempotent.
+func (s *Store) Finish() error { return s.impl.Finish() }
 
 // Close finishes the appends in progress, ends everything else with ErrClosed, and releases
 // the folder. If the store has halted, Close returns the reason and leaves the folder as it

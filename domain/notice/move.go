@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
@@ -64,6 +65,32 @@ func Continue(ctx context.Context, source, target eventstore.Store, clock journa
 
 		j := journal.New(source, clock, progressOf(p.handled.Recipient))
 		if err := saveProgress(ctx, j, clock, after, Handled{Recipient: p.handled.Recipient}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SkipToEnd lets each recipient continue at the end of a copy whose source is lost. Without [Continue], the recipients' positions
+// are still the source's, and may lie beyond all future events.
+func SkipToEnd(ctx context.Context, store eventstore.Store, clock journal.Clock) error {
+	var end eventstore.Cursor
+	recipients := make(map[string]bool)
+	for e, err := range store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			return err
+		}
+
+		end = eventstore.After(e.Position)
+		var handled Handled
+		if strings.HasPrefix(string(e.Stream), StreamPrefix) && op.Unmarshal(e.Data, &handled) == nil {
+			recipients[handled.Recipient] = true
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(recipients)) {
+		j := journal.New(store, clock, progressOf(name))
+		if err := saveProgress(ctx, j, clock, end, Handled{Recipient: name}); err != nil {
 			return err
 		}
 	}

@@ -53,7 +53,11 @@ const EmbeddedName = "pebble"
 
 // OpenEmbedded opens a ledger in a folder. reserve is the disk space to keep free.
 func OpenEmbedded(dir string, reserve config.ByteSize, log *slog.Logger) (*Ledger, error) {
-	store, err := pebblestore.Open(dir, pebblestore.Options{Logger: log, Reserve: uint64(reserve)})
+	return openEmbedded(dir, pebblestore.Options{Logger: log, Reserve: uint64(reserve)})
+}
+
+func openEmbedded(dir string, o pebblestore.Options) (*Ledger, error) {
+	store, err := pebblestore.Open(dir, o)
 	if err != nil {
 		return nil, err
 	}
@@ -77,15 +81,22 @@ type Database interface {
 // OpenDatabase connects to a database. Only tests replace it.
 var OpenDatabase = func(ctx context.Context, o esdb.Options) (Database, error) { return esdb.Open(ctx, o) }
 
-// Open opens the configured ledger.
+// Open opens the configured ledger. It rejects the target of an unfinished move.
 func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, error) {
+	return open(ctx, c, log, false)
+}
+
+func open(ctx context.Context, c *config.Config, log *slog.Logger, unfinished bool) (*Ledger, error) {
 	if !c.Store.Remote() {
-		return OpenEmbedded(c.Store.Embedded.Path, c.Limits.DiskReserve, log)
+		o := pebblestore.Options{Logger: log, Reserve: uint64(c.Limits.DiskReserve), Unfinished: unfinished}
+		return openEmbedded(c.Store.Embedded.Path, o)
 	}
+
 	o, err := DatabaseOptions(c.Store.EventStoreDB, log)
 	if err != nil {
 		return nil, err
 	}
+	o.Unfinished = unfinished
 	store, err := OpenDatabase(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("store.eventstoredb: %w", err)
@@ -93,12 +104,13 @@ func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, err
 	return &Ledger{Store: store, StoreName: store.Name(), close: store.Close, Health: store.Health}, nil
 }
 
-// ExistsIn reports whether a database holds a ledger.
+// ExistsIn reports whether a database holds a ledger, even an unfinished one.
 func ExistsIn(ctx context.Context, db config.EventStoreDB) (bool, error) {
 	o, err := DatabaseOptions(db, nil)
 	if err != nil {
 		return false, err
 	}
+	o.Unfinished = true
 	store, err := OpenDatabase(ctx, o)
 	if errors.Is(err, esdb.ErrNoLedger) {
 		return false, nil
@@ -122,7 +134,7 @@ func Await(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, er
 	}
 	for waited := time.Duration(0); ; waited += databaseRetryInterval {
 		l, err := Open(ctx, c, log)
-		if err == nil || waited >= databaseTimeout {
+		if err == nil || IsUnfinished(err) || waited >= databaseTimeout {
 			return l, err
 		}
 		log.Warn("the database can't be used yet, trying again", "err", err)

@@ -5,16 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"path/filepath"
 	"regexp"
 
-	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -29,27 +25,29 @@ import (
 func Move(
 	ctx context.Context, agent string, source, target *Ledger, progress func(eventstore.CopyProgress),
 ) (eventstore.CopyReport, error) {
-	o := eventstore.CopyOptions{
-		Chain: func(s eventstore.StreamID) func(eventstore.Recorded) error { return CheckChain(source.LedgerID(), s) },
-		Leave: []eventstore.StreamID{op.StoreStream}, Progress: progress,
+	wasOpen, err := isOpen(ctx, source, target.StoreName)
+	if err != nil {
+		return eventstore.CopyReport{}, err
 	}
 
 	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "store-copy"}
-	if _, err := leader.ReadProvenance(ctx, source); err == nil {
+	if wasOpen {
 		// The service that leads notices the loss, and then finds the store closed.
 		if _, err := leader.TakeOver(ctx, source, who, clock.System{}); err != nil {
 			return eventstore.CopyReport{}, err
 		}
-	} else if closed := new(leader.ClosedError); !errors.As(err, &closed) || closed.To != target.StoreName {
-		return eventstore.CopyReport{}, err
 	}
 
-	first, err := eventstore.Copy(ctx, source, target, o)
+	first, err := copyEvents(ctx, source, target, progress)
 	if err != nil {
 		return first, err
 	}
 
-	if _, err := leader.ReadProvenance(ctx, source); err == nil {
+	stillOpen, err := isOpen(ctx, source, target.StoreName) // another move may have closed it meanwhile
+	if err != nil {
+		return first, err
+	}
+	if stillOpen {
 		closing := op.StoreClosed{At: clock.System{}.Now(), By: console.UserName(), To: target.StoreName}
 		if err := leader.CloseStore(ctx, source, closing); err != nil {
 			return first, err
@@ -71,9 +69,43 @@ func Move(
 	if err := notice.Continue(ctx, source, target, clock.System{}); err != nil {
 		return first, err
 	}
-	report, err := eventstore.Copy(ctx, source, target, o)
+	report, err := copyEvents(ctx, source, target, progress)
 	report.Copied += first.Copied
 	return report, err
+}
+
+// isOpen reports whether the source of a move is open. It returns an error if the ledger has moved to another store than the target.
+func isOpen(ctx context.Context, source *Ledger, target string) (bool, error) {
+	_, err := leader.ReadProvenance(ctx, source)
+	if closed, ok := errors.AsType[*leader.ClosedError](err); ok && closed.To == target {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("the source: %w", err)
+	}
+	return true, nil
+}
+
+// copyEvents copies and compares the events. If the target holds other events, the error says what to do.
+func copyEvents(ctx context.Context, source, target *Ledger, progress func(eventstore.CopyProgress)) (eventstore.CopyReport, error) {
+	report, err := eventstore.Copy(ctx, source, target, eventstore.CopyOptions{
+		Chain: func(s eventstore.StreamID) func(eventstore.Recorded) error { return CheckChain(source.LedgerID(), s) },
+		Leave: []eventstore.StreamID{op.StoreStream}, Progress: progress,
+	})
+	if _, differs := errors.AsType[*eventstore.DifferentError](err); !differs {
+		return report, err
+	}
+
+	stillOpen, unknown := isOpen(ctx, source, target.StoreName)
+	switch {
+	case unknown != nil:
+		return report, errors.Join(err, unknown)
+	case stillOpen:
+		return report, fmt.Errorf("%w. The source is still open: copy it to an empty target. "+
+			"If a service has run operations on this target, first see An unfinished copy in docs/installing.md", err)
+	}
+	return report, fmt.Errorf("%w. The source is closed, so keep this target: it may hold the only record of newer operations. "+
+		"If the service refuses it, run writ store accept-rollback on it", err)
 }
 
 // CheckChain returns a function that checks the hash chain of a stream, event by event.
@@ -84,29 +116,6 @@ func CheckChain(id eventstore.LedgerID, stream eventstore.StreamID) func(eventst
 		tail = next
 		return err
 	}
-}
-
-// OpenTarget opens the configured store, and creates it for this ledger if necessary.
-func OpenTarget(ctx context.Context, c *config.Config, id eventstore.LedgerID, log *slog.Logger) (*Ledger, error) {
-	if c.Store.Remote() {
-		o, err := DatabaseOptions(c.Store.EventStoreDB, log)
-		if err != nil {
-			return nil, err
-		}
-		if err := esdb.Create(ctx, o, id); err != nil && !errors.Is(err, esdb.ErrExists) {
-			return nil, err
-		}
-		return Open(ctx, c, log)
-	}
-	if _, err := os.Stat(c.Store.Embedded.Path); errors.Is(err, os.ErrNotExist) {
-		if err := CreateEmbedded(c.Store.Embedded.Path, c.Store.HighWater, id); err != nil {
-			return nil, err
-		}
-		if err := files.GiveToOwnerOf(filepath.Dir(c.Store.Embedded.Path), filepath.Base(c.Store.Embedded.Path)); err != nil {
-			return nil, err
-		}
-	}
-	return Open(ctx, c, log)
 }
 
 // MarkEnd records the end of a ledger as its high-water mark.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
@@ -18,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 type acceptFlags struct {
@@ -69,6 +71,11 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 
 	log := slog.New(slog.DiscardHandler)
 	store, err := ledger.Open(ctx, c, log)
+	unfinished := ledger.IsUnfinished(err)
+	if unfinished {
+		console.PrintWarnings(a.Err, []string{"this store is an unfinished copy. If its source still exists, repeat writ store copy instead"})
+		store, err = ledger.OpenUnfinished(ctx, c, log)
+	}
 	if err != nil {
 		return err
 	}
@@ -115,8 +122,18 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	if err := service.DeleteViews(c.Store.Views); err != nil {
 		return err
 	}
+
+	if unfinished {
+		if err := notice.SkipToEnd(ctx, store, clock.System{}); err != nil {
+			return err
+		}
+	}
 	if done.Audience, err = ledger.AcceptRollback(ctx, store, c, f.reason, since); err != nil {
 		return err
+	}
+	// Only now that earlier writs are void may a service open an unfinished copy.
+	if err := store.Finish(ctx); err != nil {
+		return fmt.Errorf("the copy may still count as unfinished, so repeat this command: %w", err)
 	}
 
 	return a.Show(done, func(w io.Writer) {

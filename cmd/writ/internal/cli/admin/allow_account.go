@@ -92,6 +92,7 @@ func (a *app) allowAccount(ctx context.Context, f allowFlags) error {
 		return err
 	}
 
+	own.Unfinished = true // a copy can't finish until the account has this access
 	store, err := esdb.Open(ctx, own)
 	if err == nil {
 		defer func() { _ = store.Close() }() // it is only read

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -48,7 +49,7 @@ the source, so that no service can use it. The next service rebuilds its views, 
 The target must be empty or contain the beginning of the same ledger: an interrupted copy resumes.
 Anything else is refused, and so is a source that is an old copy. Stop the services first. Cursors
 and checkpoints of the old store are invalid in the new one, so followers have to start from the
-beginning.`,
+beginning. No service can use a new target until this command has finished.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.copyStore(cmd.Context(), f) },
 	}
@@ -83,26 +84,32 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		return sameStore(f)
 	}
 
-	log := slog.New(slog.DiscardHandler)
-	source, err := ledger.Open(ctx, from, log)
+	source, err := ledger.Open(ctx, from, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
 	defer func() { err = errors.Join(err, source.Close()) }()
-	if err := checkTargetHasNotAdvanced(ctx, source, to); err != nil { // first, as a new folder replaces the mark
-		return fmt.Errorf("the source: %w", err)
-	}
+	return a.moveLedger(ctx, f, source, from, to)
+}
 
-	target, err := ledger.OpenTarget(ctx, to, source.LedgerID(), log)
+// moveLedger checks both stores and asks the operator before it writes to either, or to a high-water mark.
+func (a *app) moveLedger(ctx context.Context, f copyFlags, source *ledger.Ledger, from, to *config.Config) (err error) {
+	log := slog.New(slog.DiscardHandler)
+	target, err := ledger.FindTarget(ctx, to, log)
 	if err != nil {
 		return fmt.Errorf("the target: %w", err)
 	}
-	defer func() { err = errors.Join(err, target.Close()) }()
-	if source.StoreName == target.StoreName && source.Embedded == nil {
+	defer func() {
+		if target != nil {
+			err = errors.Join(err, target.Close())
+		}
+	}()
+
+	if target != nil && source.StoreName == target.StoreName && source.Embedded == nil {
 		return sameStore(f)
 	}
-	if err := checkSourceIsNewest(ctx, source, from); err != nil {
-		return fmt.Errorf("the source: %w", err)
+	if err := checkMove(ctx, source, target, from, to); err != nil {
+		return err
 	}
 
 	question := fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID())
@@ -110,26 +117,41 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		return err
 	}
 
+	if target == nil {
+		if target, err = ledger.CreateTarget(ctx, to, source.LedgerID(), log); err != nil {
+			return fmt.Errorf("the target: %w", err)
+		}
+	}
 	report, err := ledger.Move(ctx, from.Agent, source, target, a.copyProgress())
 	if err != nil {
 		return err
 	}
-	if err := ledger.MarkEnd(ctx, target, to.Store.HighWater); err != nil {
-		return err
+	if err := finishMove(ctx, target, to); err != nil {
+		return fmt.Errorf("the source is closed, but the move isn't finished. Stop the service, and repeat this command: %w", err)
 	}
 
-	// The views hold positions in the source store. The service rebuilds the views.
-	if files.Stat(to.Store.Views) != nil {
-		if err := service.ClearViews(ctx, to.Store.Views, service.ViewNames); err != nil {
-			return fmt.Errorf("the ledger has moved, but its views can't be cleared. "+
-				"Stop the service, and repeat this command: %w", err)
-		}
-	}
-
-	done := copyResult{
+	return a.showCopy(f, copyResult{
 		Ledger: string(source.LedgerID()), To: target.StoreName,
 		Events: report.Events, Streams: report.Streams, Copied: report.Copied, Broken: report.Broken,
+	})
+}
+
+// finishMove prepares a complete target for a service. Finish comes last, so that after a crash no service finds the source's mark
+// or views, whose positions are invalid in the target.
+func finishMove(ctx context.Context, target *ledger.Ledger, to *config.Config) error {
+	if err := ledger.MarkEnd(ctx, target, to.Store.HighWater); err != nil {
+		return fmt.Errorf("write the high-water mark: %w", err)
 	}
+
+	if files.Stat(to.Store.Views) != nil {
+		if err := service.ClearViews(ctx, to.Store.Views, service.ViewNames); err != nil {
+			return fmt.Errorf("clear the views: %w", err)
+		}
+	}
+	return target.Finish(ctx)
+}
+
+func (a *app) showCopy(f copyFlags, done copyResult) error {
 	return a.Show(done, func(w io.Writer) {
 		fmt.Fprintf(w, "Ledger %s is in %s now: %d events in %d streams, compared one by one, every chain checked.\n", done.Ledger,
 			done.To, done.Events, done.Streams)
@@ -139,6 +161,27 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		}
 		fmt.Fprintf(w, "The old store is closed. Next: writ serve --config %s\n", files.ShellQuote(f.to))
 	})
+}
+
+// checkMove returns the reason to refuse a move. target is nil if it has yet to be created.
+func checkMove(ctx context.Context, source, target *ledger.Ledger, from, to *config.Config) error {
+	if err := checkTargetHasNotAdvanced(ctx, source, to); err != nil {
+		return fmt.Errorf("the source: %w", err)
+	}
+	if err := checkSourceIsNewest(ctx, source, from); err != nil {
+		return fmt.Errorf("the source: %w", err)
+	}
+
+	// The mark is only written after the source is closed, which is too late to refuse.
+	folder := filepath.Dir(to.Store.HighWater)
+	if files.Missing(folder) {
+		return fmt.Errorf("the target: store.high_water: there is no folder %s: create it, or mount its disk", folder)
+	}
+	if err := files.CheckWritable(folder); err != nil {
+		return fmt.Errorf("the target: store.high_water: %w", err)
+	}
+
+	return ledger.CheckTarget(ctx, source, target, to)
 }
 
 // checkSourceIsNewest rejects an old copy of the ledger. The move replaces the high-water mark and clears the views, so they
@@ -185,7 +228,7 @@ func checkTargetHasNotAdvanced(ctx context.Context, source *ledger.Ledger, to *c
 			return err
 		}
 	}
-	return fmt.Errorf("it is an old copy: the high-water mark %s shows that the ledger has had more events since it moved. "+
+	return fmt.Errorf("it is closed, and an old copy: the high-water mark %s shows that the ledger has had more events since it moved. "+
 		"Use the new store, or its backup. If both are lost, delete the mark, repeat this command, "+
 		"and run writ store accept-rollback", to.Store.HighWater)
 }

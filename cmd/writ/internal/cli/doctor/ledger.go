@@ -41,6 +41,10 @@ const (
 func (dr *doctor) checkLedger(ctx context.Context) {
 	dr.progress("open the ledger")
 	store, err := ledger.Open(ctx, dr.conf, slog.New(slog.DiscardHandler))
+	if ledger.IsUnfinished(err) { // a service that answers is using another store
+		dr.diagnosis.add(Fail, "ledger", "", "%v", err)
+		return
+	}
 	if err != nil {
 		dr.askService(ctx, err)
 		return
