@@ -4,12 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 )
 
 // readForm parses a query or a form body as the host does (pve-http-server
 // AnyEvent.pm#decode_urlencoded). With an error, it also returns the valid parameters.
-func readForm(s string) (Params, error) {
+func readForm(path, s string) (Params, error) {
 	params := Params{}
 	s = strings.ReplaceAll(strings.TrimRight(s, "&;"), ";", "&")
 	if s == "" {
@@ -25,7 +24,7 @@ func readForm(s string) (Params, error) {
 			bad = errors.Join(bad, fmt.Errorf("%q is not a parameter: write name=value", clip(part)))
 			continue
 		}
-		if err := checkText(value); err != nil {
+		if err := checkValues(path, name, value); err != nil {
 			bad = errors.Join(bad, fmt.Errorf("%s: %w", clip(name), err))
 			continue
 		}
@@ -35,22 +34,6 @@ func readForm(s string) (Params, error) {
 }
 
 func formText(s string) string { return unescape(strings.ReplaceAll(s, "+", " ")) }
-
-// checkText refuses values that programs could read differently.
-func checkText(s string) error {
-	if !utf8.ValidString(s) {
-		return errors.New("the value is not UTF-8")
-	}
-	for i := range len(s) {
-		c := s[i]
-		isControl := c < ' ' || c == 0x7f
-		isWhiteSpace := c == '\t' || c == '\n' || c == '\r'
-		if isControl && !isWhiteSpace {
-			return errors.New("the value has a control character in it")
-		}
-	}
-	return nil
-}
 
 // clip shortens a client's text for an error.
 func clip(s string) string {

@@ -14,6 +14,10 @@ import (
 // hostCall judges a call that people can approve as it is. restarted lists the containers that a bulk migration restarts. The
 // gateway adds the caller, the other old values, and a node if the path has none.
 func (m matched) hostCall(restarted ...int) Verdict {
+	if m.named["node"] == "localhost" {
+		return refuse(notLocalhost)
+	}
+
 	form := url.Values{}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
 		_, inPath := m.named[name]

@@ -13,7 +13,7 @@ import (
 )
 
 // readJSON parses a JSON body. It refuses duplicate names, of which the host would use the last.
-func readJSON(body []byte) (Params, error) {
+func readJSON(path string, body []byte) (Params, error) {
 	d := jsontext.NewDecoder(bytes.NewReader(body))
 	t, err := d.ReadToken()
 	if err != nil {
@@ -34,7 +34,12 @@ func readJSON(body []byte) (Params, error) {
 			return nil, fmt.Errorf("no JSON: %w", err)
 		}
 		name := t.String()
-		if params[name], err = readValues(d); err != nil {
+
+		params[name], err = readValues(d)
+		if err == nil {
+			err = checkValues(path, name, params[name]...)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", clip(name), err)
 		}
 	}
@@ -84,9 +89,11 @@ func readValue(d *jsontext.Decoder) (string, error) {
 	case 'f':
 		return "0", nil
 	case '"':
-		return t.String(), checkText(t.String())
+		return t.String(), nil
 	case '0':
 		return number(t.String())
+	case 'n':
+		return "", errors.New("the value can't be null: leave the parameter out")
 	}
 	return "", fmt.Errorf("the value can't be %s", t.Kind())
 }

@@ -58,7 +58,7 @@ func migratesMany(m matched) Verdict {
 	return m.restartsContainers(node, vmids)
 }
 
-const notLocalhost = "node: localhost may be another node for the service: give its name"
+const notLocalhost = "node: localhost may be another node for the service: replace localhost in the path with the node's name"
 
 // changesMaintenance judges HA's maintenance mode. HA moves its guests off the node, and back when the mode ends.
 func changesMaintenance(m matched) Verdict {

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,6 +51,8 @@ func unsupported(c op.Class, name string) error {
 	switch {
 	case c == op.RestoreOverwrite && driveName.MatchString(name):
 		return fmt.Errorf("%s: writ can't tell which data an override of a disk replaces: leave it out, or restore to a free VMID", name)
+	case c == op.RestoreOverwrite && name == "ignore-unpack-errors": // without it, the restore would fail after the container is gone
+		return fmt.Errorf("%s: writ doesn't support this parameter here: restore to a free VMID, without force", name)
 	case c == op.RestoreOverwrite:
 		return fmt.Errorf("%s: writ doesn't support this parameter here: leave it out, or restore to a free VMID", clip(name))
 	}
@@ -139,7 +142,7 @@ func fit(template, path string) (map[string]string, bool) {
 func intentOf(c op.Class, on class.Kind, values map[string]string) (op.Intent, error) {
 	in := op.Intent{Class: c, Target: op.Target{Node: values["node"]}}
 	if in.Target.Node == "localhost" {
-		return op.Intent{}, fmt.Errorf("node: localhost may be another node for the service: give its name")
+		return op.Intent{}, errors.New(notLocalhost)
 	}
 
 	switch {

@@ -51,11 +51,11 @@ func Read(r *http.Request, body []byte) (Call, error) {
 	c.Path = t.path
 
 	if c.Reads() {
-		c.Params, _ = readForm(t.query)
+		c.Params, _ = readForm(t.path, t.query)
 		return c, nil
 	}
 
-	if c.Params, err = readParams(r, t.query, body); err != nil {
+	if c.Params, err = readParams(r, t, body); err != nil {
 		return Call{Format: c.Format}, err
 	}
 	if c.Path == "" {
@@ -65,12 +65,12 @@ func Read(r *http.Request, body []byte) (Call, error) {
 }
 
 // readParams returns the parameters of a write. Those in the query override those in the body.
-func readParams(r *http.Request, query string, body []byte) (Params, error) {
-	params, err := readBody(r, body)
+func readParams(r *http.Request, t target, body []byte) (Params, error) {
+	params, err := readBody(r, t.path, body)
 	if err != nil {
 		return nil, err
 	}
-	inQuery, err := readForm(query)
+	inQuery, err := readForm(t.path, t.query)
 	if err != nil {
 		return nil, fmt.Errorf("query: %w", err)
 	}
@@ -81,7 +81,7 @@ func readParams(r *http.Request, query string, body []byte) (Params, error) {
 
 // readBody refuses what the host refuses. Forwarding could turn such a body into one that the host accepts, for example
 // by joining its chunks.
-func readBody(r *http.Request, body []byte) (Params, error) {
+func readBody(r *http.Request, path string, body []byte) (Params, error) {
 	if len(r.TransferEncoding) > 0 || r.ContentLength < 0 {
 		return nil, errors.New("send the body with its Content-Length: chunked transfer encoding is not supported")
 	}
@@ -109,10 +109,13 @@ func readBody(r *http.Request, body []byte) (Params, error) {
 	var err error
 	switch strings.TrimSpace(kind) {
 	case "", "application/x-www-form-urlencoded":
-		params, err = readForm(string(body))
+		params, err = readForm(path, string(body))
 	case "application/json":
-		params, err = readJSON(body)
+		params, err = readJSON(path, body)
 	default:
+		if len(body) == 0 { // the host accepts that, and Python's aiohttp sends it as application/octet-stream
+			return Params{}, nil
+		}
 		return nil, fmt.Errorf("Content-Type %q is not implemented: send a form or JSON", kinds[0])
 	}
 	if err != nil {

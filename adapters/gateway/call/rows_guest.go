@@ -244,7 +244,8 @@ func deletesDisk(m matched) op.Obstacle {
 			case name == "vmstate":
 				return op.Because("vmstate: the suspended guest's memory would be lost: resume the guest instead")
 			case m.on("force") && driveName.MatchString(strings.ToLower(name)), m.on("force") && name == "cdrom":
-				return op.Because("force: it destroys the disk instead of detaching it: leave it out")
+				return op.Because("force: if the drive holds a disk, that is destroyed instead of detached: " +
+					"leave force out, which also removes a CD drive. In Ansible, use state: detached")
 			}
 		}
 	}

@@ -90,6 +90,9 @@ func opensShell(m matched) Verdict {
 	switch {
 	case m.Params.Has("cmd") && !slices.Contains(shellCommands, m.Params.Get("cmd")):
 		return refuse("cmd: must be login, upgrade or ceph_install")
+	case m.Params.Get("cmd-opts") != "" && m.Params.Get("cmd") == "ceph_install":
+		return refuse("cmd-opts: writ doesn't record a command's arguments, so the Ceph wizard can't install Ceph: " +
+			"open a shell, run pveceph install, and then return to the wizard")
 	case m.Params.Get("cmd-opts") != "":
 		return refuse("cmd-opts: writ doesn't record a command's arguments: open a shell, and type the command there")
 	case m.Params.Has("proxy") && !proxyAddress.MatchString(m.Params.Get("proxy")):
