@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 // A client follows all orders of one call as one shared task. The ids of the orders' own tasks show that they belong
@@ -139,7 +140,7 @@ func (s sharedOrders) lastEnd() time.Time {
 func (s sharedOrders) exit() string {
 	failed := 0
 	for _, t := range s {
-		if t.Exit != orders.OK {
+		if !host.Succeeded(t.Exit) {
 			failed++
 		}
 	}

@@ -30,3 +30,10 @@ func TestSharedTaskOfPruneReportsEachBackup(t *testing.T) {
 		t.Errorf("got the log %q, want %q", got, want)
 	}
 }
+
+func TestSharedTaskSucceedsDespiteWarnings(t *testing.T) {
+	shared := sharedOrders{{Order: new(client.Order), Phase: orders.Ended, Exit: "WARNINGS: 1"}}
+	if got := shared.exit(); got != orders.OK {
+		t.Errorf("got %q, want OK", got)
+	}
+}

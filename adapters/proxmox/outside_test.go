@@ -277,6 +277,15 @@ func TestAbortedMigrationLosesNothing(t *testing.T) {
 			if lost := lostVolumes(t, r, "pve2"); len(lost) == 0 || lost[len(lost)-1] != own {
 				t.Errorf("the guest's disk after a second migration: got %q, want it lost", lost)
 			}
+
+			tasks := string(r.AsRoot("GET", "/nodes/pve1/tasks?typefilter=qmigrate&source=all"))
+			r.Fault(cluster.Fault{
+				Kind: cluster.FaultAnswer, Path: "/nodes/pve1/tasks", Status: 200, Times: -1,
+				Body: strings.ReplaceAll(tasks, `"OK"`, `"WARNINGS: 1"`),
+			})
+			if lost := lostVolumes(t, r, "pve2"); !slices.Contains(lost, own) {
+				t.Errorf("the guest's disk after a second migration with warnings: got %q, want it lost", lost)
+			}
 		})
 	}
 }

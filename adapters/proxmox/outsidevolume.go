@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 var (
@@ -118,7 +119,7 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 			copiedHere := strings.Contains(log, " to node '"+deletion.Node+"'") && copied.MatchString(log)
 			if copiedHere && strings.Contains(log, " aborting phase ") {
 				// After a second, successful migration, the same volume is the guest's disk.
-				succeededSince := func(r inventory.TaskRow) bool { return r.Status == "OK" && endedBetween(r, began, at) }
+				succeededSince := func(r inventory.TaskRow) bool { return host.Succeeded(r.Status) && endedBetween(r, began, at) }
 				return !slices.ContainsFunc(rows, succeededSince)
 			}
 		}
