@@ -20,6 +20,7 @@ type cacheEntry struct {
 	owner         int  // the VMID of the target's guest; 0 if there is none
 	hasApprovals  bool
 	ended         bool
+	submitted     bool
 	standingOrder op.Nonce // empty once its void has woken the guest
 
 	// The schedule.
@@ -80,6 +81,7 @@ func (d *Desk) updateCache(h History) {
 	}
 	entry.expiresAt = h.Order.ExpiresAt
 	entry.ended = h.State != StateOpen
+	entry.submitted = h.State == StateSubmitted
 	entry.hasApprovals = len(h.Approvals) > 0
 	entry.tooFewUnder = 0
 	if entry.ended {

@@ -13,6 +13,10 @@ import (
 // minQuotaTime is how long a request counts at least, even if it ends earlier.
 const minQuotaTime = time.Hour
 
+// submittedByApprovals reports whether people have approved a request until it was submitted. A caller can't flood the desk with
+// those, so they leave the quota at once. A request under a standing order takes no approvals.
+func (e *cacheEntry) submittedByApprovals() bool { return e.submitted && e.hasApprovals }
+
 // reserveQuota counts a new request, or returns an error if that exceeds a limit.
 func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) error {
 	d.mu.Lock()
@@ -66,7 +70,7 @@ func (d *Desk) checkQuotaLocked(this op.Nonce, by Caller, waits bool, now time.T
 		}
 		if entry.ended && !now.Before(entry.countsUntil) {
 			delete(d.cache, n)
-		} else if entry.waits == waits {
+		} else if entry.waits == waits && !entry.submittedByApprovals() {
 			all++
 			if entry.caller == by.Name {
 				mine++
@@ -83,7 +87,8 @@ func (d *Desk) checkQuotaLocked(this op.Nonce, by Caller, waits bool, now time.T
 		what = "requests for a later day"
 	}
 
-	const how = "withdraw some, or let them end: a place is free an hour after its request was made, if that has ended"
+	const how = "withdraw some, or let them end: a request stops counting once people have approved it and it has run. " +
+		"If it ends in another way, it counts until an hour after it was made"
 	switch {
 	case by.Agent && open >= MaxOpenOfAgent:
 		return refused(reasonTooMany, "",
