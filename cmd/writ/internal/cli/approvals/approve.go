@@ -112,7 +112,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	}
 
 	if f.host.Given() {
-		if err := a.compareWithHost(ctx, f.host, v); err != nil {
+		if err := compareWithHost(ctx, a.Err, f.host, v, nil); err != nil {
 			return f.host.Explain(err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -15,9 +16,11 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
+const hostTitle = "The host, read from here and not by the service:"
+
 // compareWithHost reads the host directly, and returns an error if it differs from the request.
-// Temporary obstacles are only shown.
-func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (err error) {
+// Temporary obstacles are only shown. The backups that a batch deletes aren't listed as remaining.
+func compareWithHost(ctx context.Context, w io.Writer, f pvehost.Flags, v *review, batch []*review) (err error) {
 	onHost, err := f.Open()
 	if err != nil {
 		return err
@@ -25,7 +28,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	defer onHost.Close()
 	onHost.Signer.Claimed = v.volumes()
 
-	w := console.SafeWriter{W: a.Err}
+	w = console.SafeWriter{W: w}
 	in := v.order.Intent()
 	if g := in.Target.Guest; g != nil {
 		found, ok, err := onHost.FindGuest(ctx, g.VMID)
@@ -78,7 +81,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	if err != nil {
 		return errHostUnread(err)
 	}
-	fmt.Fprint(w, "\nThe host, read from here and not by the service:\n")
+	fmt.Fprintf(w, "\n%s\n", hostTitle)
 	if x := v.order.Expect.Volume; x != nil {
 		plan = plan.WithSignedSize(x.Size)
 	}
@@ -101,7 +104,11 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) (
 	case v.said.GuestInBin:
 		passing = request.KeepFirst(passing, in.Target)
 	}
-	backups := slices.DeleteFunc(plan.Remains, func(i op.PlanItem) bool { return i.Kind != op.PlanBackup })
+
+	backups := slices.DeleteFunc(plan.Remains, func(i op.PlanItem) bool {
+		isDeleted := slices.ContainsFunc(batch, func(other *review) bool { return other.order.Target.Volume == i.Name })
+		return i.Kind != op.PlanBackup || isDeleted
+	})
 	writfile.PlanList(w, "Backups that remain:", backups, "")
 	writfile.PlanGaps(w, plan.Unknown)
 	writfile.PlanTexts(w, "Would keep it from running now:", passing.Strings())

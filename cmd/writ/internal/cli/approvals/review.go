@@ -110,11 +110,16 @@ func (v *review) otherLosses(plan op.Plan) (all []string) {
 	return all
 }
 
-func (v *review) printDecision(w io.Writer, now time.Time) {
-	var plan op.Plan
-	if v.said.Plan != nil {
-		plan = v.said.Plan.Op()
+// plan returns the service's plan, which is empty if there is none.
+func (v *review) plan() op.Plan {
+	if v.said.Plan == nil {
+		return op.Plan{}
 	}
+	return v.said.Plan.Op()
+}
+
+func (v *review) printWarnings(w io.Writer) {
+	plan := v.plan()
 	if v.said.IsWaiting() {
 		writfile.WarnOfNoUndo(w, v.order)
 	}
@@ -125,6 +130,12 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	writfile.PlanBackups(w, plan)
 	writfile.PlanTexts(w, "WARNING: others use what would be lost:", usersOf(plan))
 	writfile.PlanGaps(w, plan.Unknown)
+}
+
+const unsignedTitle = "The service also says the following. No signature covers it:"
+
+func (v *review) printDecision(w io.Writer, now time.Time) {
+	v.printWarnings(w)
 
 	fmt.Fprintf(w, "\nRequest %s, as it is signed:\n\n", v.order.Nonce.Short())
 	inAll := ""
@@ -136,7 +147,12 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 		v.printBoundList(w)
 	}
 
-	fmt.Fprint(w, "\nThe service also says the following. No signature covers it:\n\n")
+	fmt.Fprintf(w, "\n%s\n\n", unsignedTitle)
+	v.printUnsigned(w, now)
+}
+
+func (v *review) printUnsigned(w io.Writer, now time.Time) {
+	plan := v.plan()
 	v.printBackups(w, plan, now)
 	if v.order.SetAside != "" && len(v.lost.TakesAway) > 0 {
 		fmt.Fprintf(w, "  in all    %s, when it was requested\n", lostTotal(v.lost.TakesAway))

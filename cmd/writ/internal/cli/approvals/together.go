@@ -64,32 +64,10 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
 
-	var open []*review
-	for _, v := range all {
-		fmt.Fprintln(a.Err)
-		v.printForApprover(a.Err, a.Now())
-		switch {
-		case v.differs != "":
-			return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
-		case !v.said.IsOpen():
-			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), v.said.Word())
-			continue
-		case v.order.StandingOrder != "":
-			fmt.Fprintf(a.Err, "\nRequest %s is under a standing order, so it is left out.\n", v.order.Nonce.Short())
-			continue
-		case slices.ContainsFunc(v.said.Approvals, func(s requests.Approval) bool { return s.Key == key }):
-			fmt.Fprintf(a.Err, "\nYou have approved request %s already, so it is left out.\n", v.order.Nonce.Short())
-			continue
-		}
-
-		if f.host.Given() {
-			if err := a.compareWithHost(ctx, f.host, v); err != nil {
-				return f.host.Explain(err)
-			}
-		}
-		open = append(open, v)
+	open, err := a.showBatch(ctx, f, key, all)
+	if err != nil {
+		return err
 	}
-
 	if len(open) == 0 {
 		return console.ExitWith(console.ExitOK)
 	}
@@ -123,6 +101,45 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		return err
 	}
 	return a.submitSignatures(ctx, c, open, signed)
+}
+
+// showBatch prints and checks requests, and returns those that a key has yet to approve.
+func (a *app) showBatch(ctx context.Context, f approveFlags, key string, all []*review) ([]*review, error) {
+	condensed := deletesOnlyBackups(all)
+
+	var open []*review
+	for _, v := range all {
+		if !condensed || v.differs != "" {
+			fmt.Fprintln(a.Err)
+			v.printForApprover(a.Err, a.Now())
+		}
+
+		switch {
+		case v.differs != "":
+			return nil, fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)
+		case !v.said.IsOpen():
+			fmt.Fprintf(a.Err, "\nRequest %s is %s, so it is left out.\n", v.order.Nonce.Short(), v.said.Word())
+			continue
+		case v.order.StandingOrder != "":
+			fmt.Fprintf(a.Err, "\nRequest %s is under a standing order, so it is left out.\n", v.order.Nonce.Short())
+			continue
+		case slices.ContainsFunc(v.said.Approvals, func(s requests.Approval) bool { return s.Key == key }):
+			fmt.Fprintf(a.Err, "\nYou have approved request %s already, so it is left out.\n", v.order.Nonce.Short())
+			continue
+		}
+
+		if f.host.Given() && !condensed {
+			if err := compareWithHost(ctx, a.Err, f.host, v, nil); err != nil {
+				return nil, f.host.Explain(err)
+			}
+		}
+		open = append(open, v)
+	}
+
+	if condensed && len(open) > 0 {
+		return open, a.showDeletions(ctx, f.host, open)
+	}
+	return open, nil
 }
 
 // follows returns 1 for ops that wait for a shutdown, and 0 for others, such as shutdowns.
