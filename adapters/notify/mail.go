@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/wneessen/go-mail"
 
@@ -30,6 +31,10 @@ type Mailing struct {
 	// Dial connects to the server; nil: over TCP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
+
+// longMailTime limits a connection under [notice.WithLongTimeout]. A server may take minutes to confirm a mail that it already has,
+// and each retry would deliver another copy.
+const longMailTime = 5 * time.Minute
 
 type mailer struct {
 	m    Mailing
@@ -92,13 +97,25 @@ func (t *mailer) Send(ctx context.Context, n notice.Notice) error {
 		return &notice.RefusedError{Why: err.Error()}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	short, cancel := context.WithTimeout(ctx, sendTime)
 	defer cancel()
-	conn, err := t.m.Dial(ctx, "tcp", t.m.Server)
+	conn, err := t.m.Dial(short, "tcp", t.m.Server)
 	if err != nil {
 		return fmt.Errorf("connect to %s: %w", t.host, err)
 	}
 	defer func() { _ = conn.Close() }()
+
+	if !notice.HasLongTimeout(ctx) {
+		return t.transmit(short, conn, msg)
+	}
+
+	long, cancelLong := context.WithTimeout(ctx, longMailTime)
+	defer cancelLong()
+	return t.transmit(long, conn, msg)
+}
+
+// transmit sends a mail over a connection. It returns as soon as ctx ends, so a slow server doesn't delay a shutdown.
+func (t *mailer) transmit(ctx context.Context, conn net.Conn, msg *mail.Msg) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 
 	client, err := t.client(ctx, conn)
@@ -137,14 +154,13 @@ func (t *mailer) client(ctx context.Context, conn net.Conn) (*mail.Client, error
 	}
 
 	options := []mail.Option{
-		mail.WithPort(t.port), mail.WithTimeout(sendTime), mail.WithHELO(helo), mail.WithTLSPolicy(starttls), mail.WithTLSConfig(config),
+		mail.WithPort(t.port), mail.WithTimeout(longMailTime), mail.WithHELO(helo), mail.WithTLSPolicy(starttls), mail.WithTLSConfig(config),
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return conn, nil }),
 	}
 	if t.m.User != "" {
-		options = append(options, mail.WithUsername(t.m.User), mail.WithPassword(t.m.Password), mail.WithOpportunisticSMTPAuth(
-			mail.SMTPAuthSCRAMSHA256PLUS, mail.SMTPAuthSCRAMSHA256, mail.SMTPAuthSCRAMSHA1PLUS, mail.SMTPAuthSCRAMSHA1,
-			mail.SMTPAuthNTLM, mail.SMTPAuthCramMD5, plain, login,
-		))
+		// The connection is encrypted or local. Servers may offer CRAM-MD5 although it can't work with their stored hashes, and the
+		// client only tries one mechanism. It still finds the others if neither PLAIN nor LOGIN is offered.
+		options = append(options, mail.WithUsername(t.m.User), mail.WithPassword(t.m.Password), mail.WithOpportunisticSMTPAuth(plain, login))
 	}
 	return mail.NewClient(t.host, options...)
 }

@@ -113,6 +113,8 @@ func TestMailTrustsLoopback(t *testing.T) {
 		"self-signed":              func(*mailServer) {},
 		"self-signed, with user":   func(s *mailServer) { s.password = "secret" },
 		"TLS from the start":       func(s *mailServer) { s.password, s.tlsFirst = "secret", true },
+		"broken CRAM-MD5, PLAIN":   func(s *mailServer) { s.password, s.auth = "secret", "CRAM-MD5 PLAIN" },
+		"broken CRAM-MD5, LOGIN":   func(s *mailServer) { s.noTLS, s.password, s.auth = true, "secret", "CRAM-MD5 LOGIN" },
 		"no TLS":                   func(s *mailServer) { s.noTLS = true },
 		"no TLS, password":         func(s *mailServer) { s.noTLS, s.password = true, "secret" },
 		"no TLS, password, LOGIN":  func(s *mailServer) { s.noTLS, s.password, s.auth = true, "a secret", "LOGIN" },

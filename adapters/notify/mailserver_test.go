@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // A mailServer is an SMTP server (RFC 5321, 3207 and 4954) that is as strict as Postfix.
@@ -25,6 +26,7 @@ type mailServer struct {
 	auth     string           // mechanisms
 	noTLS    bool             // STARTTLS isn't offered
 	tlsFirst bool
+	delay    time.Duration     // before it confirms a mail
 	replies  map[string]string // to verbs, and to "." after a mail, instead of the usual ones
 }
 
@@ -184,6 +186,7 @@ func (s *mailSession) content() string {
 		return s.replies["."]
 	}
 	s.got <- received{path: to, body: text.String()}
+	time.Sleep(s.delay)
 	return "250 2.0.0 Ok: queued"
 }
 

@@ -339,7 +339,7 @@ func (d *delivery) send(ctx context.Context, makers ...builder) error {
 
 		if err == nil {
 			n := merge(all)
-			err = d.to.Send(ctx, n, d.cfg.Page)
+			err = d.to.Send(WithLongTimeout(ctx), n, d.cfg.Page)
 			var refused *RefusedError
 			var later *LaterError
 			now := d.cfg.Clock.Now()
