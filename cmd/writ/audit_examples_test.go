@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"mime/quotedprintable"
@@ -182,21 +184,71 @@ func asMail(t *testing.T, text string) string {
 	return mail.String()
 }
 
-func TestCheckExportAgreesWithAudit(t *testing.T) {
+// otherEncodings returns an ASCII text in the encodings that the examples don't read, by name.
+func otherEncodings(t *testing.T, text string) map[string]string {
+	t.Helper()
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+
+	_, err := packer.Write([]byte(text))
+	must(t, err)
+	must(t, packer.Close())
+
+	return map[string]string{"gzip": packed.String(), "UTF-16": "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"}
+}
+
+func buildCheckExport(t *testing.T) (program string) {
+	t.Helper()
 	slowtest.OnlyInCI(t)
-	program := filepath.Join(t.TempDir(), "check-export")
+	program = filepath.Join(t.TempDir(), "check-export")
 	source := writtest.File(t, "main.go", read(t, filepath.Join(repository, "docs", "examples", "check-export", "main.go")))
 	build := exec.Command("go", "build", "-o", program, source)
 	build.Dir = filepath.Dir(source) // outside the module, it only finds the standard library
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	return program
+}
 
+func TestCheckExportFailsOnUnreadableInput(t *testing.T) {
+	program := buildCheckExport(t)
+	var out strings.Builder
+	run(t.Context(), []string{"audit", "seal", "--export", exportWithRollback}, nil, &out, t.Output())
+	seal := out.String()
+
+	afterSoundSeal := func(text string) *exec.Cmd {
+		return exec.Command(program, "-seals", writtest.File(t, "seals", seal+text), exportWithRollback)
+	}
+	inBase64 := base64.StdEncoding.EncodeToString([]byte(seal))
+	for _, c := range []struct{ text, verdict string }{
+		{seal, `PASSED.*seals \(2\)`},
+		{"Content-Transfer-Encoding: BASE64\n\n" + inBase64[:7] + "\n" + inBase64[7:], "FAILED.*base64"},
+		{inBase64, "FAILED.*base64"},
+		{seal[:9], "FAILED.*can't be read"},
+		{seal[:60], "FAILED.*can't be read"},
+		{strings.Replace(seal, "v1", "v2", 1), "FAILED.*can't be read"},
+		{strings.Replace(seal, "writ-", "Writ–", 1), "FAILED.*can't be read"},
+		{strings.ReplaceAll(seal, " ", "=C2=A0"), "FAILED.*can't be read"},
+	} {
+		wantVerdict(t, afterSoundSeal(c.text), c.verdict)
+	}
+
+	for name, text := range otherEncodings(t, seal) {
+		wantVerdict(t, afterSoundSeal(text), "FAILED.*"+name)
+	}
+	for name, export := range otherEncodings(t, read(t, exportWithRollback)) {
+		wantVerdict(t, exec.Command(program, writtest.File(t, "export", export)), "FAILED.*"+name)
+	}
+}
+
+func TestCheckExportAgreesWithAudit(t *testing.T) {
+	program := buildCheckExport(t)
 	sound := variedExport(t)
 	var seal bytes.Buffer
 	run(t.Context(), []string{"audit", "seal", "--export", "-"}, strings.NewReader(sound), &seal, t.Output())
 	kept := []string{"--seals", writtest.File(t, "seals", seal.String())}
 	mailed := []string{"--seals", writtest.File(t, "mail", asMail(t, seal.String()))}
+	addressed := []string{"--seals", writtest.File(t, "mail", "To: writ-seals@example.org, writ-seal@example.org\r\n"+asMail(t, seal.String()))}
 
 	forge := func() *forgery { return newForgery(t, sound) }
 	destroy := forge().last("OpSucceeded", "guest-destroy").Stream
@@ -210,10 +262,13 @@ func TestCheckExportAgreesWithAudit(t *testing.T) {
 		{"written again", forge().rechain().text(), kept, "PASSED"},
 		{"saved on Windows", "\ufeff" + strings.ReplaceAll(sound, "\n", "\r\n"), kept, "PASSED"},
 		{"seal in a mail", sound, mailed, `PASSED.*seals \(1\)`},
+		{"mailbox named after seals", sound, addressed, `PASSED.*seals \(1\)`},
+		{"final blank line", sound + "\n", kept, "PASSED"},
 		{"with a rollback", read(t, exportWithRollback), nil, "PASSED.*Without -seals"},
 		{"shortened, without a kept seal", forge().drop("seals").text(), nil, "PASSED"},
 
 		{"no manifest", sound[:strings.Index(sound, `{"manifest"`)], nil, "FAILED.*without a manifest"},
+		{"text after the manifest", sound + "\n{}\n", nil, "FAILED.*last line"},
 		{"changed line", strings.Replace(sound, `"recorded_at":"20`, `"recorded_at":"21`, 1), nil, "FAILED.*manifest doesn't match"},
 		{"changed data", forge().edit("PolicyLoaded", "bob", "carol").text(), nil, "FAILED.*chain"},
 		{"missing event", forge().drop("OpLaunching").text(), nil, "FAILED.*chain"},
@@ -285,5 +340,14 @@ func TestCheckOpGivesVerdict(t *testing.T) {
 				"EXPORT="+writtest.File(t, "export", c.export.rechain().text()), "NONCE="+strings.TrimPrefix(c.stream, "op-"))
 			wantVerdict(t, check, c.verdict)
 		})
+	}
+
+	unreadable := otherEncodings(t, restored)
+	unreadable["header"] = "\n" + restored
+	for cause, export := range unreadable {
+		check := exec.Command("sh", script)
+		check.Dir = t.TempDir()
+		check.Env = append(os.Environ(), "EXPORT="+writtest.File(t, "export", export), "NONCE="+strings.TrimPrefix(settled, "op-"))
+		wantVerdict(t, check, "FAILED.*"+cause)
 	}
 }

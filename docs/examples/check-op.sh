@@ -243,8 +243,16 @@ check_end() {
   holds '$s.nonce == $nonce and $s.attempt == $e.attempt and $s.effect == ($e.effect // "done")'
 }
 
+case $(head -c 2 "$EXPORT" | xxd -p) in
+  1f8b) claim='the export is plain text. It is compressed with gzip: unpack it first'; exit 1 ;;
+  fffe | feff | 00?? | ??00) claim='the export is plain text. It is in UTF-16: save it as UTF-8'; exit 1 ;;
+esac
+
+claim='the export can be read, and begins with its header'
+ledger=$(head -n 1 "$EXPORT" | jq -r '.ledger // ""')
+test -n "$ledger"
+
 claim='the export can be read, and has exactly one such op'
-ledger=$(head -n 1 "$EXPORT" | jq -r .ledger)
 jq -c --arg s "op-$NONCE" 'select(.stream // "" | startswith($s) or startswith("standing-") or IN("policy", "ledger"))' \
   "$EXPORT" > context.ndjson
 NONCE=$(jq -r '.stream | select(startswith("op-"))[3:]' context.ndjson | sort -u)

@@ -10,6 +10,7 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -108,6 +109,11 @@ type manifest struct {
 }
 
 func (l *ledger) read(export *bufio.Reader) error {
+	start, _ := export.Peek(4) // a shorter file fails below
+	if err := checkEncoding("the export", start); err != nil {
+		return err
+	}
+
 	lines := sha256.New()
 	for number := 1; ; number++ {
 		text, err := export.ReadBytes('\n')
@@ -136,6 +142,17 @@ func (l *ledger) read(export *bufio.Reader) error {
 
 		lines.Write(text)
 	}
+}
+
+// checkEncoding rejects gzip, and the zero bytes that UTF-16 adds to ASCII.
+func checkEncoding(name string, text []byte) error {
+	switch {
+	case bytes.Contains(text, []byte("\x1f\x8b")):
+		return fmt.Errorf("%s is compressed with gzip: unpack it first", name)
+	case bytes.Contains(text, []byte{0}):
+		return fmt.Errorf("%s has zero bytes, as in UTF-16: save it as UTF-8", name)
+	}
+	return nil
 }
 
 // decode rejects names such as "Data". Go would read that as "data", and so check other bytes than jq shows.
@@ -167,10 +184,12 @@ func (l *ledger) end(got manifest, sum []byte, rest *bufio.Reader) error {
 	if got != want {
 		return fmt.Errorf("the manifest doesn't match the %d events before it", l.events)
 	}
-	if _, err := rest.ReadByte(); !errors.Is(err, io.EOF) {
+
+	more, err := io.ReadAll(rest)
+	if len(bytes.TrimSpace(more)) > 0 {
 		return errors.New("the manifest isn't the last line")
 	}
-	return nil
+	return err
 }
 
 func (l *ledger) add(e line) error {
@@ -299,21 +318,60 @@ func (l *ledger) checkRecordedSeal(e line) error {
 	return nil
 }
 
-// sealForm also matches the beginning of a damaged seal, so that none is skipped.
-var sealForm = regexp.MustCompile(`writ-seal(?:\s+v1\s+([0-9a-f]{16})\s+([0-9]{1,19})\s+([0-9a-f]{64}))?`)
+var (
+	sealForm = regexp.MustCompile(`writ-seal\s+v1\s+([0-9a-f]{16})\s+([0-9]{1,19})\s+([0-9a-f]{64})`)
+	// sealTrace matches what is left of a seal that was cut off, garbled or autocorrected.
+	sealTrace = regexp.MustCompile(`(?i)writ-seal(?:[^a-z]|$)|writ\W*seal\W*v\W?[0-9]|v1\s+[0-9a-f]{16}\b`)
+	// sealAddress matches the name of a mailbox such as writ-seal@example.org.
+	sealAddress  = regexp.MustCompile(`(?i)writ-seal[\w.+-]*@`)
+	base64Header = regexp.MustCompile(`(?i)content-transfer-encoding:\s*base64`)
+)
 
 // mailWraps joins the lines that a mail has wrapped as quoted-printable.
 var mailWraps = strings.NewReplacer("=\r\n", "", "=\n", "")
 
+// readSeals returns the matches of sealForm in a file. It fails if the file may hold a seal that it can't read, because that
+// could be the one that contradicts the export.
+func readSeals(path string) ([][]string, error) {
+	raw, err := os.ReadFile(path) //nolint:gosec // the user names the file
+	if err != nil {
+		return nil, err
+	}
+	if err := checkEncoding(path, raw); err != nil {
+		return nil, err
+	}
+	if base64Header.Match(raw) || sealTrace.Match(decodeBase64Lines(raw)) {
+		return nil, fmt.Errorf("%s has parts in base64, which can hide a seal: save the seals as plain text", path)
+	}
+
+	text := mailWraps.Replace(string(raw))
+	rest := sealForm.ReplaceAllString(text, " ")
+	rest = sealAddress.ReplaceAllString(rest, " ")
+	if trace := sealTrace.FindString(rest); trace != "" {
+		return nil, fmt.Errorf("a seal in %s can't be read, at %q: save it as plain text", path, trace)
+	}
+	return sealForm.FindAllStringSubmatch(text, -1), nil
+}
+
+// decodeBase64Lines joins the contents of all lines that are valid base64, without the zero bytes of UTF-16.
+func decodeBase64Lines(text []byte) []byte {
+	var all []byte
+	for encoded := range bytes.Lines(text) {
+		if decoded, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSpace(encoded)); err == nil {
+			all = append(all, decoded...)
+		}
+	}
+	return bytes.ReplaceAll(all, []byte{0}, nil)
+}
+
 // checkKeptSeals compares the seals in a file, and says how much they cover.
 func (l *ledger) checkKeptSeals(path string) (string, error) {
-	text, err := os.ReadFile(path) //nolint:gosec // the user names the file
+	seals, err := readSeals(path)
 	if err != nil {
 		return "", err
 	}
 
 	var covered uint64
-	seals := sealForm.FindAllStringSubmatch(mailWraps.Replace(string(text)), -1)
 	for i, seal := range seals {
 		events, err := strconv.ParseUint(seal[2], 10, 64)
 		switch {
