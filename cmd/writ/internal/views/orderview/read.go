@@ -63,7 +63,7 @@ func (changed changedStreams) outdate(n op.Nonce, row orderRow) bool {
 }
 
 func (changed changedStreams) includeOrder(n op.Nonce) bool {
-	return changed[n.Stream()] || changed[request.StreamPrefix+string(n)]
+	return changed[n.Stream()] || changed[op.LateNoStream(n)] || changed[request.StreamPrefix+string(n)]
 }
 
 // readUnchanged returns the stored orders that depend on none of the changed streams.
