@@ -38,9 +38,10 @@ func reloadPolicy(m *servicetest.World) {
 
 func policyInForce(m *servicetest.World) gate.PolicyDocument {
 	m.T.Helper()
-	policy, err := policychange.InForce(m.T.Context(), m.Conf)
+	change, err := policychange.Open(m.T.Context(), m.Conf, policychange.Options{LoadDraft: policychange.No})
 	must(m.T, err)
-	return policy.Document()
+	must(m.T, change.ReadError())
+	return change.InForce().Document()
 }
 
 // addPerson adds a holder of the role operator, and returns the file of their SSH key.

@@ -88,6 +88,9 @@ func Against(path string, inForce *gate.Policy, o Options) (c *Change, err error
 // InForce returns the policy in force. It is nil if there is none, or if it can't be read.
 func (c *Change) InForce() *gate.Policy { return c.inForce }
 
+// ReadError returns why the policy in force can't be read, or nil.
+func (c *Change) ReadError() error { return c.unknown }
+
 // Service returns the client of the service, or nil if that isn't running.
 func (c *Change) Service() *apiclient.Client { return c.service }
 

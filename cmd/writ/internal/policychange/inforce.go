@@ -23,12 +23,6 @@ import (
 // readTimeout limits the wait for the service, and for the ledger. Neither may keep people from retiring a key.
 const readTimeout = 10 * time.Second
 
-// InForce returns the policy in force, or nil if none is on record. It asks the service, or else opens the ledger.
-func InForce(ctx context.Context, c *config.Config) (*gate.Policy, error) {
-	policy, _, err := readInForce(ctx, c, nil)
-	return policy, err
-}
-
 // EffectOfReload returns what reloading the policy file would do to requests and standing orders. It is empty unless the service
 // answers on its socket.
 func EffectOfReload(ctx context.Context, conf *config.Config, now time.Time) Effect {
@@ -45,7 +39,8 @@ func EffectOfReload(ctx context.Context, conf *config.Config, now time.Time) Eff
 	return c.Effect(ctx, now)
 }
 
-// readInForce also returns the client of the service, if that is running. It tries the socket, and then another client, if any.
+// readInForce returns the policy in force, or nil if none is on record, and the client of the service, if that is running. It tries
+// the socket, then another client, if any, and then the ledger.
 func readInForce(ctx context.Context, c *config.Config, another *apiclient.Client) (*gate.Policy, *apiclient.Client, error) {
 	local, err := apiclient.Local(c)
 	for _, service := range []*apiclient.Client{local, another} {

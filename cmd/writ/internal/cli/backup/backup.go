@@ -176,9 +176,8 @@ func (a *app) withPolicyInForce(ctx context.Context, c *config.Config, contents 
 	switch {
 	case err != nil:
 		return nil, err
-	case policy.HasDraft():
-		_, err := policychange.InForce(ctx, c)
-		return nil, errors.Join(errors.New("the policy in force can't be read"), err)
+	case policy.HasDraft(): // a draft only remains if there is nothing to replace it with
+		return nil, fmt.Errorf("the policy in force can't be read: %w", policy.ReadError())
 	case !policy.Changed():
 		return contents, nil
 	}
