@@ -10,7 +10,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -29,7 +28,7 @@ type Item struct {
 	State   op.State
 	OpID    string
 	Attempt int
-	// Since is when the op entered its state; if no event could be decoded, when the store
+	// Since is the time of the op's newest event; if no event could be decoded, when the store
 	// recorded the first.
 	Since  time.Time
 	Class  op.Class
@@ -63,33 +62,6 @@ type Queue struct{ view projections.ViewReader }
 
 // New returns the queue in a view.
 func New(view projections.ViewReader) *Queue { return &Queue{view: view} }
-
-// Rows have one of three prefixes: listed ops, ops that failed without an effect and may be
-// attempted again, and those of them whose guest was left protected. Ops that have ended
-// for good have no row.
-const (
-	listed = "listed/"
-	clean  = "clean/"
-	left   = "left/"
-)
-
-type row struct {
-	projections.Track
-
-	Class       op.Class  `json:"class,omitempty"`
-	Target      op.Target `json:"target,omitzero"`
-	Node        string    `json:"node,omitempty"`
-	UPID        string    `json:"upid,omitempty"`
-	LastFailure *Failure  `json:"last_failure,omitempty"`
-	// Fenced means that the attempt's fence was raised completely and isn't released yet.
-	Fenced bool `json:"fenced,omitzero"`
-	// LeftToPeople is why the fence's protection was not lifted.
-	LeftToPeople string `json:"left_to_people,omitempty"`
-	// Declined means that the op has a late no, so it must be voided if it fails without an effect.
-	Declined bool `json:"declined,omitzero"`
-	// Noticed is when the store recorded the event that is illegal or can't be decoded.
-	Noticed time.Time `json:"noticed,omitzero"`
-}
 
 // List returns all items, oldest first.
 func (q *Queue) List(ctx context.Context) ([]Item, error) { return q.list(ctx, listed) }
@@ -145,114 +117,4 @@ func (r row) why() string {
 		return "ended without an effect after it was declined; its void is not recorded yet"
 	}
 	return ""
-}
-
-// Name implements [projections.Projection].
-func (q *Queue) Name() string { return "recoveryqueue" }
-
-// Format implements [projections.Projection].
-func (q *Queue) Format() int { return 3 }
-
-// Filter implements [projections.Projection].
-func (q *Queue) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.LateNoPrefix}}
-}
-
-// Apply implements [projections.Projection].
-func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
-	if key, isLateNo := strings.CutPrefix(string(e.Stream), op.LateNoPrefix); isLateNo {
-		return markDeclined(ctx, view, key)
-	}
-
-	key := projections.Key(e.Stream)
-	r, oldKey, err := find(ctx, view, key)
-	if err != nil || r.Corrupt != "" {
-		return err
-	}
-
-	var event op.Event
-	r.Track, event = r.Follow(e)
-	if event == nil {
-		r.Noticed = e.RecordedAt // it is corrupt
-	} else {
-		r.learn(event)
-	}
-	return r.store(view, key, oldKey)
-}
-
-func markDeclined(ctx context.Context, view *projections.Changes, key string) error {
-	r, oldKey, err := find(ctx, view, key)
-	if err != nil || oldKey == "" { // without a row, the op has ended for good
-		return err
-	}
-
-	r.Declined = true
-	return r.store(view, key, oldKey)
-}
-
-// store moves the row to the prefix that fits its state.
-func (r *row) store(view *projections.Changes, key, oldKey string) error {
-	newKey := ""
-	switch {
-	case r.Corrupt != "" || r.State.InFlight() || r.fenceStands() || r.awaitsVoid():
-		newKey = listed + key
-	case r.State == op.StateFailedClean && r.LeftToPeople != "":
-		newKey = left + key
-	case r.State == op.StateFailedClean:
-		newKey = clean + key
-	}
-
-	if oldKey != "" && oldKey != newKey {
-		view.Delete(oldKey)
-	}
-	if newKey == "" {
-		return nil // it has ended for good
-	}
-
-	data, err := op.Marshal(r)
-	if err != nil {
-		return err
-	}
-	view.Set(newKey, data)
-	return nil
-}
-
-// learn updates the row by an event.
-func (r *row) learn(e op.Event) {
-	switch e := e.(type) {
-	case *op.Started:
-		r.Class = e.Class
-		r.Target = e.Target
-		r.Node = ""
-		r.UPID = ""
-		r.Fenced = false
-		r.LeftToPeople = ""
-	case *op.Launching:
-		r.Node = e.Node
-	case *op.TaskRunning:
-		r.UPID = e.UPID
-	case *op.Fenced:
-		r.Fenced = !e.VoidAt.IsZero()
-	case *op.FenceReleased:
-		r.Fenced = false
-		if !e.Lifted {
-			r.LeftToPeople = e.Reason
-		}
-	case *op.Failed:
-		r.LastFailure = &Failure{Attempt: e.Attempt, Kind: e.Kind, Message: e.Message, Evidence: e.Evidence, At: e.At}
-	}
-}
-
-func (r *row) fenceStands() bool { return r.State == op.StateFailedClean && r.Fenced }
-
-func (r *row) awaitsVoid() bool { return r.State == op.StateFailedClean && r.Declined }
-
-// find returns the row of an op and its key; zero if there is none.
-func find(ctx context.Context, view *projections.Changes, key string) (r row, rowKey string, err error) {
-	for _, prefix := range []string{listed, clean, left} {
-		if r, err := projections.Row[row](ctx, view, prefix+key); err != nil || r.State != 0 {
-			return r, prefix + key, err
-		}
-	}
-	return row{}, "", nil
 }
