@@ -29,6 +29,7 @@ import { capital, fullStop, orderText, plain, statusWord } from './words.js';
 
 const newestShown = 5;
 const queuedShown = 20;
+const coreViews = ['recoveryqueue', 'appliedkeys'];
 
 /**
  * readLedger reads all four lists. One that fails, as it does while its view is being built, doesn't hide the others.
@@ -49,7 +50,7 @@ export const isMoving = ledger => Object.values(ledger).some(answer => answer.pr
   Boolean(ledger.recovery.ops?.length || ledger.views.projections?.some(p => p.state !== 'current'));
 
 /** @param {Ledger} ledger */
-export function ledgerSections({ recovery, applied, refused, views }) {
+export function coreSections({ recovery, applied, views }) {
   const queued = recovery.ops ?? [];
   const building = (views.projections ?? []).filter(p => p.state === 'building').map(p => p.name);
   return [
@@ -69,20 +70,32 @@ export function ledgerSections({ recovery, applied, refused, views }) {
       rest: applied.next && 'writ applied',
       isBuilding: building.includes('appliedkeys'),
     }),
-    section('Refused writs', refused, {
-      about: 'Newest first. A refused writ’s target is only its sender’s claim.',
-      rows: refused.refusals?.map(refusalRow),
-      rest: refused.next && 'writ refusals',
-      isBuilding: building.includes('refusals'),
-    }),
   ];
 }
 
 /** @param {Ledger} ledger */
-export const projectionSection = ({ views }) => section('Projections', views, {
-  about: `Lists that are computed from the events. The record’s newest position is ${views.ledger_position ?? 'unknown'}.`,
-  rows: views.projections?.map(projectionRow),
+export const refusalSection = ({ refused, views }) => section('Refused writs', refused, {
+  about: 'Newest first. A refused writ’s target is only its sender’s claim.',
+  rows: refused.refusals?.map(refusalRow),
+  rest: refused.next && 'writ refusals',
+  isBuilding: views.projections?.some(p => p.name === 'refusals' && p.state === 'building'),
 });
+
+/**
+ * projectionSection lists the core views first, and folds the others away while they are current.
+ * @param {Ledger} ledger
+ */
+export function projectionSection({ views }) {
+  const all = views.projections ?? [];
+  const core = coreViews.flatMap(name => all.filter(p => p.name === name));
+  const others = all.filter(p => !core.includes(p));
+
+  return section('Projections', views, {
+    about: `Lists that are computed from the events. The record’s newest position is ${views.ledger_position ?? 'unknown'}.`,
+    rows: [...core, ...others.filter(p => p.state !== 'current')].map(projectionRow),
+    folded: others.filter(p => p.state === 'current').map(projectionRow),
+  });
+}
 
 /**
  * doubtOf says why a list may be incomplete; empty if it is complete.
@@ -98,10 +111,10 @@ function doubtOf({ problem, incomplete = [], caught_up: caughtUp }) {
 /**
  * @param {string} title
  * @param {Answer} answer
- * @param {{about: string, rows?: Element[], empty?: string, rest?: string | false, total?: number, isBuilding?: boolean}} list
- *   rest is the command that shows more
+ * @param {{about: string, rows?: Element[], folded?: Element[], empty?: string, rest?: string | false, total?: number,
+ *   isBuilding?: boolean}} list rest is the command that shows more
  */
-function section(title, answer, { about, rows = [], empty = 'None yet.', rest, total, isBuilding }) {
+function section(title, answer, { about, rows = [], folded = [], empty = 'None yet.', rest, total, isBuilding }) {
   const doubt = doubtOf(answer);
   const more = total ? `Only ${rows.length} of ${total.toLocaleString('en')} are shown.` : 'There are more.';
 
@@ -109,6 +122,8 @@ function section(title, answer, { about, rows = [], empty = 'None yet.', rest, t
     element('p', { class: 'under' }, about),
     doubt !== '' && (isBuilding ? element('p', {}, stateText('look', 'Not complete yet.')) : element('p', { class: 'note look' }, doubt)),
     rows.length > 0 ? element('ul', { key: 'rows' }, rows) : doubt === '' && element('p', {}, empty),
+    folded.length > 0 && element('details', { key: 'folded' },
+      element('summary', {}, `Show ${folded.length} more`), element('ul', {}, folded)),
     rest && element('p', { class: 'more under' }, `${more} For the rest, run `, element('code', {}, rest), '.'));
 }
 

@@ -3,7 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { getText, textOf } from '../api.js';
 import { factList, stateText } from '../facts.js';
-import { isMoving, ledgerSections, projectionSection, readLedger } from '../ledger.js';
+import { coreSections, isMoving, projectionSection, readLedger, refusalSection } from '../ledger.js';
 import { countText, fullStop, plain, targetText } from '../words.js';
 import { spanText, time } from '../time.js';
 
@@ -31,7 +31,8 @@ export async function show(place, _params, context) {
           element('p', { class: 'lead' }, 'Every request, decision and result is on record, each step bound to the one before.')),
         alarms.map(([title, text, href]) => element('section', { class: 'note look', key: title }, icon('alert'),
           element('div', {}, element('h2', {}, title), element('p', {}, text, href && [' ', element('a', { href }, 'Look')])))),
-        element('section', { key: 'sound' }, element('h2', {}, 'Is it sound?'),
+        coreSections(state.ledger),
+        element('section', { key: 'sound' }, element('h2', {}, 'Is the record sound?'),
           report ? verdict(report)
             : element('p', {}, 'writ can read all of it, check every chain and signature, and repeat every decision.'),
           failure && element('p', { role: 'alert' }, textOf(failure)),
@@ -39,7 +40,7 @@ export async function show(place, _params, context) {
             element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running },
               running ? 'Reading it…' : report ? 'Check it again' : 'Check it now'))),
         element('section', { key: 'alarms' }, element('h2', {}, 'Alarms'), alarmList(state.recorded, alarms.length, recovery.problem)),
-        ledgerSections(state.ledger),
+        refusalSection(state.ledger),
         element('section', { key: 'report' }, element('h2', {}, 'A report for auditors'),
           element('p', {},
             'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. ' +

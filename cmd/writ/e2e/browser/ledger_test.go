@@ -89,3 +89,27 @@ func TestRecordShowsQueueKeysRefusalsAndProjections(t *testing.T) {
 	alice.seesNo("Nothing is in flight.", "None yet.", "None.")
 	alice.looks("building")
 }
+
+func TestRecordBeginsWithCoreViewsAndFoldsCurrentOthers(t *testing.T) {
+	s := startSiteWithTerminal(t, "alice")
+	alice := s.signsIn("alice")
+	alice.meets(`if (path !== '/v1/projections') return real(path, options)
+		const projections = Object.entries({seal: 'current', stories: 'failing', appliedkeys: 'current', recoveryqueue: 'current'})
+			.map(([name, state]) => ({name, state, purpose: 'a list', position: 4}))
+		return new Response(JSON.stringify({projections}))`)
+
+	alice.clicks("The record")
+	alice.sees("stories failing")
+	alice.seesNo("seal current")
+	for selector, want := range map[string]string{
+		".column > section:nth-of-type(-n+2) h2": "Recovery queue,Applied keys",
+		"aside .ledger > ul b":                   "recoveryqueue,appliedkeys,stories",
+	} {
+		if got := get[string](alice, `[...document.querySelectorAll('`+selector+`')].map(e => e.textContent).join()`); got != want {
+			t.Errorf("%s: got %q, want %q", selector, got, want)
+		}
+	}
+
+	alice.clicks("Show 1 more")
+	alice.sees("seal current")
+}
