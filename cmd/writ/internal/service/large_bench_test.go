@@ -24,8 +24,10 @@ import (
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -46,6 +48,7 @@ func BenchmarkLargeLedger(b *testing.B) {
 			r.dir, r.name = filepath.Join(dir, strconv.Itoa(ops)), b.Name()
 			r.smallestDir = cmp.Or(r.smallestDir, r.dir)
 			fillLedger(b, r.dir, agedPlan{periods: ops / agedOpsPerDay / agedPeriod, workdays: agedPeriod, until: time.Now()})
+			b.Run("bare-scan", r.benchScan)
 			b.Run("service", r.benchService)
 			b.Run("export", r.benchExport)
 		})
@@ -78,6 +81,31 @@ func (r *largeRun) report(b *testing.B, figure float64, unit string) {
 	} else {
 		b.ReportMetric(figure/r.smallest[key], unit+"-ratio")
 	}
+}
+
+// benchScan is the baseline: it reads every event with the service's cache, and decodes none. It runs in the benchmark's own process.
+func (r *largeRun) benchScan(b *testing.B) {
+	dir := r.dir + "-scan"
+	linkFolder(b, filepath.Join(r.dir, config.LedgerFolder), dir)
+	self := &servingProcess{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
+	before := self.processor(b)
+
+	store, err := pebblestore.Open(dir, pebblestore.Options{})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer store.Close()
+
+	events := 0.0
+	for _, err := range store.ReadAll(b.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			b.Fatal(err)
+		}
+		events++
+	}
+
+	r.report(b, (self.processor(b) - before).Seconds(), "cpu-s")
+	r.report(b, events, "events")
 }
 
 func (r *largeRun) benchService(b *testing.B) {
@@ -114,12 +142,13 @@ func (r *largeRun) benchFirstStart(b *testing.B, work string) {
 		return newAgedSite(b, in).launch(b, r.program)
 	}
 	p := launch(r.dir, work)
-	var builds, sum float64
+	var builds, sum, readySum float64
 	for r.dir != r.smallestDir && !route.Ended(p.built) {
 		small := launch(r.smallestDir, r.smallestDir+"-beside")
 		small.awaitBuilt(b)
 		small.stop()
 		builds, sum = builds+1, sum+small.startCost.Seconds()
+		readySum += small.readyCost.Seconds()
 	}
 	p.awaitBuilt(b)
 	b.ReportMetric(0, "ns/op")
@@ -127,6 +156,7 @@ func (r *largeRun) benchFirstStart(b *testing.B, work string) {
 	b.ReportMetric(p.startCost.Seconds(), "cpu-s")
 	b.ReportMetric(p.startPeak, "MiB")
 	if builds > 0 {
+		b.ReportMetric(readySum/builds, "cpu-s-ready-smallest")
 		b.ReportMetric(sum/builds, "cpu-s-smallest")
 		b.ReportMetric(p.startCost.Seconds()/(sum/builds), "cpu-s-ratio")
 	}
