@@ -78,7 +78,7 @@ func TestObstacles(t *testing.T) {
 		"protected": {
 			edit("protection", "1"),
 			[]class.Condition{class.Unprotected},
-			"protection: the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)",
+			"protection: the guest is protected; remove the protection first (",
 		},
 		"managed by HA": {
 			func(r *proxmoxtest.ClassRig) { r.Sim.SetHA(107, "started") },

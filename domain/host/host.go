@@ -80,6 +80,36 @@ type Finding struct {
 	// MayStillAct means that something that the ended task began may still be running, such as a child of a killed worker. No
 	// other op gets the target until that is ruled out.
 	MayStillAct bool
+
+	// The rest is for the people who settle an op. Recovery records no outcome by it.
+
+	// NotDone is the proof that the op wasn't carried out completely, in a few words; empty if there is none.
+	NotDone string
+	// Looks is what the target looks like, whatever has caused that. Summary says it in a few words. Both may be missing.
+	Looks   Appearance
+	Summary string
+	// TaskSucceeded is set if any task of the attempt has reported success. A call that was delivered twice has two.
+	TaskSucceeded bool
+}
+
+// An Appearance is how far a target seems to have been changed. It proves nothing about the op.
+type Appearance uint8
+
+// The appearances.
+const (
+	LooksUntouched Appearance = iota + 1
+	LooksDamaged
+	LooksDone
+)
+
+// ShowsDamage reports whether the target is half changed.
+func (f Finding) ShowsDamage() bool {
+	return f.Evidence.Effect == op.EffectPartial || f.Looks == LooksDamaged
+}
+
+// ShowsEffect reports whether the target is changed as the op would change it, wholly or in part.
+func (f Finding) ShowsEffect() bool {
+	return f.ShowsDamage() || f.Evidence.Effect == op.EffectDone || f.Looks == LooksDone
 }
 
 // TaskPhase is how far a task is.

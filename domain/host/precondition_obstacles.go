@@ -80,7 +80,12 @@ func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
 // ledger knows whether a guest is there: a backup that was made in the recycle bin has the same marks.
 func protected(in op.Intent, seen op.Observed) string {
 	if seen.InBin == "" || in.Target.Guest == nil {
-		return "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"
+		tool := "qm"
+		if seen.Type == op.LXC {
+			tool = "pct"
+		}
+		return fmt.Sprintf("the guest is protected; remove the protection first (%s set %d --delete protection), "+
+			"unless writ recovery lists the guest", tool, seen.VMID)
 	}
 	advice := "keep it first (writ keep %[1]s)"
 	if in.Class == op.GuestDestroy {

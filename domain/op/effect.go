@@ -95,6 +95,22 @@ type Resolved struct {
 	Reason       string `json:"reason"` // as signed
 }
 
+// ResolutionIn returns the resolution in an event, and the effect that people signed; nil if the event has none.
+func ResolutionIn(e Event) (*Resolved, Effect) {
+	switch e := e.(type) {
+	case *Succeeded:
+		return e.Resolution, EffectDone
+	case *Failed:
+		return e.Resolution, e.Effect
+	}
+	return nil, ""
+}
+
+// ShowsDamage reports whether the attempt is known to be half done: by its effect or, if people signed "unknown", by what writ saw.
+func (e *Failed) ShowsDamage() bool {
+	return e.Effect == EffectPartial || (e.Evidence != nil && e.Evidence.Effect == EffectPartial)
+}
+
 // check rejects a resolution that no gate can have allowed. It accepts nil.
 func (r *Resolved) check() error {
 	switch {

@@ -32,6 +32,12 @@ type Header struct {
 	At       time.Time `json:"at"`       // UTC, never before the previous event
 }
 
+// InLaterTermThan reports whether a restart or takeover lies between an earlier event and this one. Epochs count for each agent.
+// An event without one, such as a standby's void, shows neither.
+func (h Header) InLaterTermThan(earlier Header) bool {
+	return h.Epoch != 0 && (h.Epoch > earlier.Epoch || h.Agent != earlier.Agent)
+}
+
 func (h *Header) header() *Header { return h }
 
 // HeaderOf returns the header of an event.

@@ -145,6 +145,14 @@ func (c GuestComparison) SameGeneration() bool {
 // or removed proves nothing.
 func (c GuestComparison) Renewed() bool { return c.generation == different }
 
+// NeverRenewed answers: is it proven that no restore or rollback of this machine has finished? That takes a generation id on
+// both sides.
+func (c GuestComparison) NeverRenewed() bool { return c.generation == equal && !c.otherRegistration() }
+
+// NeverDestroyed answers: is it proven that no destroy of this guest has finished? The UUID, the MAC addresses and writ's marker
+// don't prove that, because a restored copy has them too.
+func (c GuestComparison) NeverDestroyed() bool { return c.sameRegistration() || c.NeverRenewed() }
+
 // A Match says how sure it is that a client means a guest. Greater is surer.
 type Match uint8
 

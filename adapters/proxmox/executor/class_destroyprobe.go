@@ -58,6 +58,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err := p.compareBeforeUID(ctx, &at.Config.Seen); err != nil {
 		return host.Finding{}, err
 	}
+	p.signs.guest = &at.Config.Seen
 	f, err := compareGuest(ctx, p, at.Config.Seen, v.Quorate)
 	if err != nil {
 		return host.Finding{}, err
@@ -86,6 +87,7 @@ func withOrphans(ctx context.Context, p *Probe, f host.Finding, now op.Observed)
 // compareGuest decides about a guest with the same VMID and type.
 func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) (host.Finding, error) {
 	if now.Lock == "destroyed" {
+		p.note(host.LooksDamaged, "the guest's disks are gone, but its entry is left")
 		return newFinding(op.EffectPartial, nil, fmt.Sprintf(
 			"a destroy of %s %d on node %s ended between the removal of its volumes and that of its configuration; "+
 				"only root on the node can remove what is left", p.Guest.Type, p.Guest.VMID, now.Node)), nil
@@ -100,11 +102,17 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 		}
 		return guestGone(ctx, p, now.Volumes, reason)
 	case op.Undecided:
+		p.note(host.LooksUntouched, fmt.Sprintf("a guest that may be the same has the number %d", p.Guest.VMID))
 		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf(
 			"VMID %d is in use, and writ can't tell whether by the same guest: %s", p.Guest.VMID, evidence.String()))
 		f.Transient = len(evidence.Equal)+len(evidence.Unequal) == 0 // a guest that is being created has no identity yet
 		return f, nil
 	case op.SameGuest:
+	}
+
+	p.note(host.LooksUntouched, fmt.Sprintf("the guest, or a restored copy of it, has the number %d", p.Guest.VMID))
+	if proof := p.proofNotDone(); proof != "" && quorate {
+		p.note(host.LooksUntouched, proof)
 	}
 
 	still := fmt.Sprintf("the guest is on node %s: %s", now.Node, evidence.String())
@@ -131,6 +139,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	// A destroy doesn't change the configuration while it removes volumes. So it didn't remove those that the configuration no
 	// longer names.
 	if len(lost) > 0 {
+		p.noteLostDisks(lost)
 		reasons := []string{still, "its configuration refers to volumes that are gone: " + strings.Join(lost, ", ")}
 		if lacks, _ := whyGuestMayLackSnapshots(ctx, p, now.Node, vols.Present); lacks.Exists() { // the effect is partial anyway
 			reasons = append(reasons, lacks.String())

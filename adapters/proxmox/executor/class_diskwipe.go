@@ -185,6 +185,12 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 
 	held := fmt.Sprintf("%s (%s) holds %s", before.Path, describeDisk(*now), describeContent(now.Holds))
 	same := slices.Equal(now.Holds, before.Holds)
+	if same {
+		p.note(host.LooksUntouched, "the disk shows the same contents")
+	} else {
+		p.note(host.LooksDone, "the disk's contents have changed")
+	}
+
 	switch {
 	case p.taskSucceeded() && same && len(before.Holds) > 0:
 		return newFinding(op.EffectUnknown, nil, held+", as it did before", "yet "+said), nil

@@ -163,8 +163,12 @@ func probeWipe(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
-	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
+	said := p.taskOutcome()
 	same := now != nil && now.Size == p.Before.Pool.Size && slices.Equal(now.Members, p.Before.Pool.Members)
+	if same {
+		p.note(host.LooksUntouched, "the pool is there, with the same members")
+	}
+
 	switch {
 	case now == nil:
 		return poolGone(ctx, p, said)
@@ -188,6 +192,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 	case p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, gone, said), nil
 	case p.ExitStatus == "":
+		p.note(host.LooksDone, "the pool is gone")
 		return newFinding(op.EffectUnknown, nil, gone+", and writ can't tell who destroyed it"), nil
 	case pool.Kind == op.ZFS && api.MatchAny(zpoolFailed, p.ExitStatus):
 		return newFinding(op.EffectNone, nil,
@@ -216,6 +221,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 		return newFinding(op.EffectDone, nil, gone+", and no more than that was asked for", said), nil
 	}
 
+	p.note(host.LooksDamaged, "the pool is gone, but its clean-up may be unfinished")
 	reasons := []string{gone + ": what was on it is gone", said}
 	if config {
 		left, err := p.Host.StoragesOn(ctx, p.Attempt.Node, pool)

@@ -303,6 +303,7 @@ func (w *powerResult) unclear() (host.Finding, bool) {
 
 // probeStop decides about a guest that should be stopped or shut down.
 func probeStop(w *powerResult) host.Finding {
+	w.noteStop()
 	if f, decided := w.unclear(); decided {
 		return f
 	}

@@ -55,6 +55,8 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
+	s.noteReplacement("create")
+
 	if api.MatchAny(lateRestoreTexts, p.ExitStatus) && (s.Gone != "" || !sameDisks(p.Before, s.Now)) {
 		decided = decided && f.Evidence.Effect != op.EffectNone
 	}
@@ -239,6 +241,9 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		return s.unclear(op.EffectUnknown, left, s.taskOutcome), nil
 	}
 	vols.Missing = lostOnes
+	if !renewed && len(lostOnes) > 0 {
+		p.noteLostDisks(lostOnes)
+	}
 
 	switch {
 	case !renewed && len(vols.Missing) > 0 && !s.taskRan():
@@ -264,6 +269,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 	case vols.Failed != nil:
 		return host.Finding{}, vols.Failed
 	case now.Lock == "create" && len(vols.Unclear) == 0 && s.taskRan():
+		p.note(host.LooksDamaged, "the guest is left locked, but has all its disks")
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
 		return partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...), nil
 	case len(vols.Unclear) > 0 || now.Lock != "" || !now.HasDigest(before.Digest):

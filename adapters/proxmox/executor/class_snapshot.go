@@ -218,6 +218,8 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 		}
 	}
 
+	s.noteReplacement("rollback")
+
 	if snap != nil {
 		switch lost, err := disksLostInRollback(ctx, s, name); {
 		case err != nil:

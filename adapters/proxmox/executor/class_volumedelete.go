@@ -199,7 +199,7 @@ func sameAs(now, before *op.VolumeSeen) bool {
 // probeVolume finds out whether a volume is gone. Its id may have been reused.
 func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	storage := p.Attempt.Target.Storage()
-	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
+	said := p.taskOutcome()
 	now, rows, err := p.Host.ReadVolume(ctx, p.Attempt.Node, p.Attempt.Target.Volume)
 	switch {
 	case inventory.IsNoStorage(err, storage) && p.taskSucceeded():
@@ -215,11 +215,15 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	case now == nil && p.ExitStatus != "":
 		return volumeGone(ctx, p, rows, said)
 	case now == nil:
+		p.note(host.LooksDone, "the storage no longer lists it")
 		return newFinding(op.EffectUnknown, nil,
 			fmt.Sprintf("storage %s does not list it any more, and writ can't tell who removed it", storage)), nil
 	case !sameAs(now, p.Before.Volume):
 		return otherVolume(p, *now, said), nil
-	case p.taskSucceeded():
+	}
+
+	p.note(host.LooksUntouched, "the storage still lists it")
+	if p.taskSucceeded() {
 		f := newFinding(op.EffectUnknown, []string{now.ID}, fmt.Sprintf("storage %s still lists it", storage), "yet "+said)
 		if now.CTime == 0 {
 			f.Evidence.Reasons = append(f.Evidence.Reasons,

@@ -137,12 +137,12 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 
 	for _, line := range p.Log {
 		if f.Evidence.Effect == op.EffectNone && api.MatchAny(d.SideEffects, line) {
-			return newFinding(op.EffectPartial, nil,
+			f = newFinding(op.EffectPartial, nil,
 				fmt.Sprintf("the task ended with %q before it changed the guest", api.Clip(p.ExitStatus)),
-				"but its log reports an earlier change: "+api.ClipTo(line, api.MaxReason)), nil
+				"but its log reports an earlier change: "+api.ClipTo(line, api.MaxReason))
 		}
 	}
-	return f, nil
+	return p.withSigns(inventory.WithPriority(ctx), f), nil
 }
 
 // Executors returns an executor for each class.

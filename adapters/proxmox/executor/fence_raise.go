@@ -123,9 +123,8 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 		return false
 	case f.attempt.Token.Name == "":
 		f.addReason("the request was sent with a token that others use too, so it can't be made void: "+
-			"once the guest's protection is lifted, "+
-			"a request still waiting in the host would destroy the guest; "+
-			"restart pvedaemon and pveproxy on node %s before", f.attempt.Node)
+			"a request still waiting in the host can take effect once nothing protects the target; "+
+			"restart pvedaemon and pveproxy on node %s before it is settled", f.attempt.Node)
 		return false
 	case f.attempt.Token.Untouchable != "":
 		f.addReason("the attempt's token can't be made void: %s", f.attempt.Token.Untouchable)

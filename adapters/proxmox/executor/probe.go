@@ -30,10 +30,19 @@ type Probe struct {
 	rereadAt     time.Time // see Launcher.rereadAt
 	neverStarted string    // why the task is known not to have started; see run
 	replaced     bool      // the target is gone or replaced although the op should keep it
+	signs        signs
 }
 
 // taskSucceeded reports whether the attempt's own task was successful.
 func (p *Probe) taskSucceeded() bool { return host.Succeeded(p.ExitStatus) }
+
+// taskOutcome says how the attempt's task ended.
+func (p *Probe) taskOutcome() string {
+	if p.ExitStatus == "" {
+		return "no result of a task is known"
+	}
+	return fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
+}
 
 // newFinding returns an effect with what is left and the reasons.
 func newFinding(effect op.Effect, residue []string, reasons ...string) host.Finding {

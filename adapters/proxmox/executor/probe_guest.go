@@ -32,7 +32,7 @@ var flockTexts = api.WholeTexts(
 
 // readGuest reads a guest that the op should keep or replace. It doesn't compare identities.
 func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
-	s := &guestResult{Probe: p, taskOutcome: fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))}
+	s := &guestResult{Probe: p, taskOutcome: p.taskOutcome()}
 	s.Killed = api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(flockTexts, p.ExitStatus)
 
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
@@ -48,6 +48,7 @@ func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
 	}
 
 	s.Now = at.Config.Seen
+	p.signs.guest = &s.Now
 	if err := p.compareBeforeUID(ctx, &s.Now); err != nil {
 		return nil, err
 	}

@@ -41,6 +41,9 @@ func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof 
 	if p.Attempt.Target.Disk != "" {
 		child, look = "wipefs or dd, may still be writing to the disk", "disk"
 	}
+	if p.Attempt.Class == op.BackupDelete {
+		child, look = "proxmox-backup-client, may still be deleting the backup", "backups"
+	}
 	what := fmt.Sprintf("the task's worker was killed or interrupted (%q), and a child of it, such as %s",
 		api.Clip(p.ExitStatus), child)
 
