@@ -353,6 +353,8 @@ const (
 	firstRelease = "4a22cd2"
 	nextRelease  = "b937523"
 	thirdRelease = "7bebeb9"
+
+	beforeAdvice = "a67e5631" // its resolutions have no evidence
 )
 
 // TestUpgrade runs testdata/upgrade/*.txtar: what docs/upgrade.md promises, with the program of
@@ -364,6 +366,7 @@ func TestUpgrade(t *testing.T) {
 	must(t, requireTools("ssh-keygen"))
 	for release, patterns := range map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
+		beforeAdvice: {"fourteenth/*"},
 	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

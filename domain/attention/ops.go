@@ -11,15 +11,20 @@ import (
 type Op struct {
 	Nonce, ID, Class string
 	Target           string // as people name it
+	Why              string // its outcome is unknown; may be empty
 }
 
 // OfUnknownOutcome is the entry of an op that people must settle.
 func OfUnknownOutcome(o Op) Entry {
-	return Entry{
+	e := Entry{
 		Kind: Outcome, Subject: cmp.Or(o.ID, o.Nonce), View: "settle/" + o.Nonce, Notify: Elsewhere,
 		Text:   fmt.Sprintf("The outcome of %s of %s is unknown", o.Class, o.Target),
 		Remedy: fmt.Sprintf("See writ recovery show %.8s", o.Nonce),
 	}
+	if o.Why != "" {
+		e.Text += ": " + o.Why
+	}
+	return e
 }
 
 // OfUnchecked counts the ops that a crash or restart has left in flight, and whose state recovery doesn't know yet.

@@ -55,6 +55,14 @@ func opSucceeded(e *op.Succeeded) string {
 	return text + settledBy(e.Resolution)
 }
 
+func opFailed(e *op.Failed) string {
+	text := fmt.Sprintf("%s, effect %s: %s", e.Kind, e.Effect, e.Message) + settledBy(e.Resolution)
+	if e.Resolution != nil && e.Evidence != nil { // other messages quote their evidence
+		text += "; writ saw: " + strings.Join(e.Evidence.Reasons, "; ")
+	}
+	return text
+}
+
 func opFenced(e *op.Fenced) string {
 	text := "a late call is blocked"
 	if e.VoidAt.IsZero() {

@@ -34,9 +34,7 @@ var rows = []Row{
 	}, collect(notice.Operation)),
 	row(op.TypeTaskRunning, op.StreamPrefix, opTaskRunning, collect(notice.Operation)),
 	row(op.TypeSucceeded, op.StreamPrefix, opSucceeded, collect(notice.Operation)),
-	row(op.TypeFailed, op.StreamPrefix, func(e *op.Failed) string {
-		return fmt.Sprintf("%s, effect %s: %s", e.Kind, e.Effect, e.Message) + settledBy(e.Resolution)
-	}, collect(notice.Operation)),
+	row(op.TypeFailed, op.StreamPrefix, opFailed, collect(notice.Operation)),
 	row(op.TypeVoided, op.StreamPrefix, func(e *op.Voided) string {
 		return fmt.Sprintf("voided by %s: %s", e.VoidedBy, e.Reason)
 	}, collect(notice.Operation)),

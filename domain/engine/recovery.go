@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"sync"
@@ -19,11 +20,12 @@ import (
 // op are in job/recovery.go: find its task and adopt it, or raise a fence and look again.
 //
 //   - recovery_parked.go: ops that could not be settled, and their backoff
+//   - recovery_advice.go: what readers learn about those ops
 //   - recovery_holds.go: which job works on an op, and how people interrupt a recovery
 //   - recovery_tasks.go: a task belongs to one attempt; fences are only raised where needed
 //   - recovery_fences.go, recovery_lift.go: the protection that a fence sets, and when it ends
 //   - recovery_tokens.go: removes credentials from the host that are no longer needed
-//   - recovery_settle.go, recovery_mayact.go: people settle what evidence doesn't decide
+//   - recovery_settle.go, recovery_look.go: people settle what evidence doesn't decide
 //   - recovery_reads.go: limits how many ops are read at a time
 
 // A recovery settles ops in flight. Its methods may be called concurrently.
@@ -273,11 +275,11 @@ func (r *recovery) noteFence(o *op.Op) {
 // number. So park must be called before the target is unlocked.
 //
 // The alarm, if there is one, is raised once for each op.
-func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) {
+func (r *recovery) park(o *op.Op, a job.Answer, look job.Doubt, mayStillAct bool, alarm string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.parkLocked(o, a, mayStillAct)
+	r.parkLocked(o, a, look, mayStillAct)
 
 	parked := r.parked[o.Nonce]
 	if alarm == "" || parked.alarmed {
@@ -291,29 +293,33 @@ func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) 
 }
 
 // parkLocked is called with the lock held.
-func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
+func (r *recovery) parkLocked(o *op.Op, a job.Answer, look job.Doubt, mayStillAct bool) {
 	n := o.Nonce
-	parked := r.parked[n]
-	if parked.attempt != o.Attempt {
-		parked.launchError = ""
-	}
+	look.Cause = a.Cause
+	look.Detail = a.Detail
+	parked := r.parked[n].after(o, look)
+
+	a.Detail = cmp.Or(parked.doubt.Detail, a.Detail) // an interrupted job has found nothing new
 	if parked.launchError != "" {
 		a.Detail += ". The request ended with: " + parked.launchError
 	}
 
 	parked.answer = a
-	parked.attempt = o.Attempt
+	parked.mayStillAct = mayStillAct
 	parked.tries++
 	backoff := backoffMin
 	for range min(parked.tries-1, 8) {
 		backoff = min(2*backoff, backoffMax)
 	}
 	parked.retryAt = r.cfg.Clock.Now().Add(backoff)
+	if a.Cause == "" {
+		parked.retryAt = time.Time{} // its check is unfinished
+	}
 
 	if o.Started != nil { // otherwise the op can't be read any more, and its target stays as it is
 		parked.target = o.Started.Target.Key()
 		if mayStillAct {
-			why := fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome)
+			why := fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", n.Short(), a.Outcome)
 			r.engine.targets.Block(parked.target, targetlock.Blocker{ID: string(n), Why: why, Harmless: isHarmless(o.Started.Intent)})
 		} else {
 			r.engine.targets.Unblock(parked.target, string(n))

@@ -146,7 +146,7 @@ func (r *recovery) whyProtected(target string) op.Obstacle {
 	defer r.mu.Unlock()
 
 	for n, p := range r.parked {
-		if p.target == target {
+		if p.target == target && (p.isUnresolved() || r.holds[n] == 0) {
 			return op.Becausef("writ can't tell yet what has become of operation %s on this guest, "+
 				"and protects it until that is settled (writ recovery show %s): try again after that",
 				p.answer.OpID, n.Short())

@@ -13,7 +13,7 @@ import (
 // Every job holds its op from before the claim until the job ends, so that recovery never takes up a live op.
 //
 // People who settle an op preempt its recovery, which lets go of the op between two questions. Otherwise a
-// host that doesn't answer could keep them from settling it.
+// host that doesn't answer could keep them from settling it. They preempt a run only while the host is silent.
 
 // Timeout and polling interval while a resolution waits for the recovery of its op.
 const (
@@ -68,7 +68,7 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 	// Before the op is read, so that people can't settle it between the reading and the first append.
 	r.holds[n]++
 	if r.holds[n] == 1 {
-		r.progress[n] = "its record is being read"
+		r.progress[n] = "a read of its record"
 		if first {
 			r.unchecked[n] = true
 		}

@@ -16,18 +16,39 @@ const (
 	backoffMax = 5 * time.Minute
 )
 
-// A parkedOp is an op that a job of this process had to leave in flight.
+// A parkedOp is an op that a job of this process had to leave in flight, or is still in doubt about.
 type parkedOp struct {
 	answer  job.Answer // what the job knew
+	doubt   job.Doubt
 	attempt int
 	tries   int
 	retryAt time.Time
 	target  string // blocked while the op's request may still act
 	alarmed bool   // an alarm was raised
 
+	mayStillAct bool
+
 	// launchError is what the attempt's request ended with. It proves nothing, so it isn't recorded, and a restart loses it.
 	launchError string
 }
+
+// after returns the entry after another look at the op.
+func (p parkedOp) after(o *op.Op, look job.Doubt) parkedOp {
+	if p.attempt != o.Attempt {
+		p.launchError = ""
+		p.doubt = job.Doubt{}
+	}
+	if look.Cause == job.CauseRunning {
+		p.tries = 0
+	}
+
+	p.attempt = o.Attempt
+	p.doubt = p.doubt.Then(look)
+	return p
+}
+
+// isUnresolved is false while the op's task is known to be running. The entry then only keeps what earlier looks have shown.
+func (p parkedOp) isUnresolved() bool { return p.doubt.Cause != job.CauseRunning }
 
 // noteLaunchError keeps the error of a parked op's request, which later recoveries can't learn from the ledger or the host.
 func (r *recovery) noteLaunchError(o *op.Op, err error) {
@@ -56,7 +77,8 @@ func (r *recovery) parkUnreadable(o *op.Op, err error) {
 	a := job.AnswerFor(o)
 	a.Outcome = job.Corrupt
 	a.Detail = journal.Redacted(o.Nonce, err)
-	r.parkLocked(o, a, true)
+	a.Cause = job.CauseCorrupt
+	r.parkLocked(o, a, job.Doubt{}, true)
 }
 
 // unpark forgets a parked op that has ended, unless a later attempt has been parked since the op was read.
@@ -98,7 +120,13 @@ func (r *recovery) unparkSettled(ctx context.Context, pending []op.Nonce) {
 func (r *recovery) parkedAnswer(n op.Nonce) job.Answer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.parked[n].answer
+
+	// Unless recovery continues, Wait would watch a running op for ever.
+	p := r.parked[n]
+	if !p.isUnresolved() && r.cfg.Pending != nil && r.engine.stopping.Err() == nil {
+		return job.Answer{}
+	}
+	return p.answer
 }
 
 // unresolved returns the parked ops, the oldest first.
@@ -108,7 +136,9 @@ func (r *recovery) unresolved() []job.Answer {
 
 	answers := make([]job.Answer, 0, len(r.parked))
 	for _, p := range r.parked {
-		answers = append(answers, p.answer)
+		if p.isUnresolved() {
+			answers = append(answers, p.answer)
+		}
 	}
 
 	slices.SortFunc(answers, func(a, b job.Answer) int { return a.Since.Compare(b.Since) })

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -51,49 +52,136 @@ func (r *recovery) settleHeld(
 		}
 	}
 
-	conflict := func(format string, args ...any) job.Answer {
-		a := job.AnswerFor(&o)
-		a.Outcome = job.Conflict
-		a.Detail = fmt.Sprintf(format, args...)
-		return a
-	}
-	switch {
-	case o.State != op.StateLaunching && o.State != op.StateTaskRunning:
-		return conflict("the op is %s: there is nothing to settle", o.State)
-	case o.Attempt != doc.Attempt:
-		return conflict("attempt: the resolution is about attempt %d, the op is in attempt %d", doc.Attempt, o.Attempt)
-	case !journal.OnlyFencedSince(ctx, r.cfg.Store, &o, doc.Revision):
-		return conflict("revision: the resolution was signed at revision %d of the op's stream, it is at %d by now; "+
-			"look again and sign another resolution",
-			doc.Revision, o.Tail.Next-1)
+	if why := r.whyOutdated(ctx, &o, doc, resolved); why != "" {
+		return conflict(&o, why)
 	}
 
 	h := r.resolutionHeader(t, now, o)
-	why, active, raised := r.mayStillAct(ctx, h, &o, doc.Effect == op.EffectNone)
-	switch {
-	case active:
-		// The task may prove the verdict wrong, and the next op on the target must not run beside it.
-		return conflict("the host is at work on it: %s. Wait for its end, or stop the task at the host; "+
-			"then look again and sign another resolution", why)
-	case why.Exists() && doc.Effect == op.EffectNone:
-		return conflict("effect: none can't be recorded while the attempt may still take effect: %s. "+
-			"Resolve it as unknown: the nonce stays spent, and a new writ can be signed", why)
-	case why.Exists():
-		// People decide. What may still act is fenced as far as possible.
-		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", why.String())
+	ready := t.IsReady()
+	look, raised := r.lookAgain(ctx, t, h, &o, doc.Effect)
+	if !ready && look.Cause != job.CauseRunning {
+		// An old copy may lack a later attempt that took effect. So it may spend the nonce, but never free it.
+		look.Cause = job.CauseNoHost
 	}
 
-	events := verdictEvents(h, &o, doc, resolved)
+	// Unless the op ends here, recovery checks it again at once.
+	r.noteDoubt(&o, look, now)
+	doubt := r.doubtAbout(&o)
+	doubt = doubt.Then(look) // a recovery of the first scan may have changed the memory meanwhile
+
+	advice := job.Advise(&o, doubt)
+	if why := advice.WhyRefused(doc.Effect); why != "" {
+		return conflict(&o, fmt.Sprintf("effect: %s. For the evidence, run writ recovery show %.8s", why, string(o.Nonce)))
+	}
+	if look.Cause != job.CauseUnclear {
+		// People decide. What may still act is fenced as far as possible.
+		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", advice.Evidence)
+	}
+
+	if !ready {
+		if err := r.prepareWithoutHost(ctx, t, &o); err != nil {
+			return job.Answer{
+				Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
+				Detail: "nothing was settled: " + journal.Redacted(o.Nonce, err) + "; submit the resolution again",
+			}
+		}
+	}
+	return r.recordVerdict(ctx, t, o, raised, verdictEvents(h, &o, doc, resolved, doubt.Loss()), doc.Effect)
+}
+
+func conflict(o *op.Op, why string) job.Answer {
+	a := job.AnswerFor(o)
+	a.Outcome = job.Conflict
+	a.Detail = why
+	return a
+}
+
+// whyOutdated returns why a resolution doesn't fit the op's record; empty if it does.
+func (r *recovery) whyOutdated(ctx context.Context, o *op.Op, doc signedop.Resolution, resolved *op.Resolved) string {
+	awaitsResult := o.State == op.StateLaunching || o.State == op.StateTaskRunning
+	if !awaitsResult || o.Attempt != doc.Attempt {
+		switch earlier, effect := r.settlementOf(ctx, doc); {
+		case earlier == nil:
+		case earlier.PayloadSHA256 == resolved.PayloadSHA256:
+			return fmt.Sprintf("attempt %d is %s, with this resolution", doc.Attempt, job.SettledText(earlier, effect))
+		default:
+			return fmt.Sprintf("attempt %d is %s, with another resolution", doc.Attempt, job.SettledText(earlier, effect))
+		}
+	}
+
+	switch {
+	case !awaitsResult:
+		return fmt.Sprintf("the op is %s: there is nothing to settle", o.State)
+	case o.Attempt != doc.Attempt:
+		return fmt.Sprintf("attempt: the resolution is about attempt %d, the op is in attempt %d", doc.Attempt, o.Attempt)
+	case !journal.OnlyFencedSince(ctx, r.cfg.Store, o, doc.Revision):
+		return fmt.Sprintf("revision: the resolution was signed at revision %d of the op's stream, it is at %d by now; "+
+			"look again and sign another resolution", doc.Revision, o.Tail.Next-1)
+	}
+	return ""
+}
+
+// settlementOf returns how people have settled the attempt that a resolution names; nil if that isn't known. After "none",
+// the op may have moved on, so this reads its events.
+func (r *recovery) settlementOf(ctx context.Context, doc signedop.Resolution) (*op.Resolved, op.Effect) {
+	for rec, err := range r.cfg.Store.ReadStream(ctx, eventstore.StreamID(doc.Nonce.Stream()), 0) {
+		if err != nil {
+			break
+		}
+
+		event, _ := op.Decode(rec.Type, rec.Data) // the op has just been loaded
+		if resolved, effect := op.ResolutionIn(event); resolved != nil && op.HeaderOf(event).Attempt == doc.Attempt {
+			return resolved, effect
+		}
+	}
+	return nil, ""
+}
+
+// prepareWithoutHost prepares the settling of an op in a term that isn't ready, because the host hasn't answered.
+//
+// No scan has read the fences yet. Those on the op's target must be left to people. Otherwise, once the host returns, their
+// release would remove the protection that stops the settled op's call.
+func (r *recovery) prepareWithoutHost(ctx context.Context, t *leader.Term, settled *op.Op) error {
+	pending, err := r.cfg.Pending(ctx)
+	if err != nil {
+		return fmt.Errorf("the fences can't be listed: %w", err)
+	}
+
+	for _, n := range pending {
+		o, err := r.load(ctx, n)
+		if _, corrupt := errors.AsType[*op.CorruptStreamError](err); corrupt {
+			continue // its fence is never released
+		}
+		if err != nil {
+			return fmt.Errorf("a fence can't be read: %w", journal.Redact(n, err))
+		}
+
+		if o.FenceStands() && o.Started.Target.Key() == settled.Started.Target.Key() {
+			r.noteFence(&o)
+		}
+	}
+
+	// The host may have returned during the look, and shown a newer copy of the ledger.
+	if now, halt := r.engine.settlingTerm(); now != t {
+		return errors.New(r.engine.whyNotSettling(halt))
+	}
+	return nil
+}
+
+// recordVerdict appends the events of a resolution, and takes care of the fences on the op's target.
+func (r *recovery) recordVerdict(
+	ctx context.Context, t *leader.Term, o op.Op, raised job.Fenced, events []op.Event, effect op.Effect,
+) job.Answer {
 	fenced := o.Fenced
-	if doc.Effect == op.EffectNone && o.State == op.StateLaunching {
-		if unrecorded := job.UnrecordedFence(h, &o, raised); unrecorded != nil {
+	if effect == op.EffectNone && o.State == op.StateLaunching {
+		if unrecorded := job.UnrecordedFence(op.HeaderOf(events[0]), &o, raised); unrecorded != nil {
 			// Together with the verdict, so that the guest's protection is lifted like any other.
 			events = append([]op.Event{unrecorded}, events...)
 			fenced = unrecorded
 		}
 	}
 
-	if doc.Effect != op.EffectNone || fenced == nil || fenced.VoidAt.IsZero() {
+	if effect != op.EffectNone || fenced == nil || fenced.VoidAt.IsZero() {
 		// The op's request may still act, so the release of another op's fence must not end the guest's
 		// protection.
 		if err := r.handOverFences(ctx, t, &o); err != nil {
@@ -107,7 +195,8 @@ func (r *recovery) settleHeld(
 
 	a := r.appendVerdict(ctx, o, events)
 	settled := a.Outcome == job.Succeeded || a.Outcome == job.Failed
-	if settled && doc.Effect != op.EffectNone && raised.Fence.Digest != "" {
+	protectedEarlier := o.Fenced != nil && o.Fenced.Protection != nil && !raised.Fence.Gone
+	if settled && effect != op.EffectNone && (raised.Fence.Digest != "" || protectedEarlier) {
 		// The nonce is spent, so no list will show the guest.
 		a.Detail += ". The guest stays protected against a late request. To remove the protection: " + unprotectCommand(o.Launching)
 	}
@@ -129,11 +218,11 @@ func (r *recovery) resolutionHeader(t *leader.Term, now time.Time, o op.Op) op.H
 	return h
 }
 
-// verdictEvents returns the events that record a resolution.
-func verdictEvents(h op.Header, o *op.Op, doc signedop.Resolution, resolved *op.Resolved) []op.Event {
+// verdictEvents returns the events that record a resolution. A failure keeps the signed effect, beside the loss that writ has seen.
+func verdictEvents(h op.Header, o *op.Op, doc signedop.Resolution, resolved *op.Resolved, loss *op.Evidence) []op.Event {
 	if doc.Verdict != signedop.VerdictSucceeded {
 		return []op.Event{&op.Failed{
-			Header: h, Kind: op.KindResolved, Effect: doc.Effect,
+			Header: h, Kind: op.KindResolved, Effect: doc.Effect, Evidence: loss,
 			Message: "settled by a signed resolution: " + doc.Reason, Resolution: resolved,
 		}}
 	}
@@ -174,10 +263,7 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 		r.engine.applyLateNo(ctx, after)
 		return job.AnswerFor(&after)
 	case journal.AppendLost:
-		a := job.AnswerFor(&o)
-		a.Outcome = job.Conflict
-		a.Detail = "the op has changed meanwhile; look again and sign another resolution"
-		return a
+		return conflict(&o, "the op has changed meanwhile; look again and sign another resolution")
 	case journal.AppendRefused, journal.AppendUnknown:
 		return job.Answer{
 			Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,

@@ -386,7 +386,7 @@ func TestWaitingSaysWhatRecoveryWaitsFor(t *testing.T) {
 				w.start(recovering(w))
 				<-w.engine.Ready()
 				pass(12 * time.Second)
-				if got := w.engine.Waiting()[d.Nonce]; !strings.HasPrefix(got, want) {
+				if got := w.engine.Waiting()[d.Nonce]; !strings.Contains(got, want) {
 					t.Errorf("got %q, want %q…", got, want)
 				}
 				w.host.Do(func(h *hosttest.Host) { h.Failures[question] = 0 })
@@ -406,7 +406,7 @@ func TestWaitingSaysThatHostDoesNotAnswer(t *testing.T) {
 		d := order(web3())
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(10 * time.Second)
-		if got := w.engine.Waiting()[d.Nonce]; !strings.HasPrefix(got, "the host could not be asked about the task, asked ") {
+		if got := w.engine.Waiting()[d.Nonce]; !strings.Contains(got, "the host could not be asked about the task, asked ") {
 			t.Errorf("got %q", got)
 		}
 		w.host.Do(func(h *hosttest.Host) { h.Failures["Task"] = 0 })
@@ -455,7 +455,7 @@ func TestKilledWorkerBlocksTargetWhileChildMayRun(t *testing.T) {
 		raw := settling(w, d.Nonce, as("failed", op.EffectNone), person("alice"))
 		got = w.engine.Resolve(context.Background(), raw, "test")
 		w.wantOutcome(got, job.Conflict)
-		if !strings.Contains(got.Detail, "a child may be at work") {
+		if !strings.Contains(evidenceOf(w, d.Nonce), "a child may be at work") {
 			t.Errorf("effect none: got %q", got.Detail)
 		}
 		w.host.Do(func(h *hosttest.Host) { h.Finding = found(op.EffectNone, "the node has restarted since") })

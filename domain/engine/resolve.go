@@ -16,9 +16,8 @@ import (
 //
 //   - RefusedByGate if the gate doesn't allow it. That is recorded.
 //   - Conflict if the resolution is for another attempt or an older state of the op, the op has ended or a
-//     job works on it, or the resolution says "no effect" although the attempt may still have one: the same
-//     writ could run again.
-//   - Unavailable until this instance's term is ready.
+//     job works on it, or [job.Advise] refuses the answer after a fresh look at the host.
+//   - Unavailable until this instance's term is ready, unless it only waits for the host's first answer.
 //
 // In all these cases, the op doesn't change.
 func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Answer {
@@ -30,15 +29,9 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
 
-	t := e.elector.ReadyTerm()
+	t, halt := e.settlingTerm()
 	if t == nil {
-		// The first scan may be about to take up this very op. If another instance leads, it must settle the
-		// op.
-		why := "this instance is still taking up what is in flight"
-		if s := e.Leadership(); !s.Leads {
-			why = "this instance is not the leader (" + s.DescribeLeader() + ")"
-		}
-		return job.Answer{Outcome: job.Unavailable, Detail: why + "; nothing was settled, submit the resolution again"}
+		return job.Answer{Outcome: job.Unavailable, Detail: e.whyNotSettling(halt) + "; nothing was settled, submit the resolution again"}
 	}
 
 	policy, err := e.cfg.Policies.Current(ctx)
@@ -56,6 +49,17 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 		Envelope: raw, PayloadSHA256: d.Verified.Digest(), Signers: d.Signers, Role: d.Role, PolicySerial: d.PolicySerial,
 		Reason: doc.Reason,
 	})
+}
+
+// whyNotSettling explains why settlingTerm has returned no term.
+func (e *Engine) whyNotSettling(halt job.Cause) string {
+	switch lead := e.Leadership(); {
+	case !lead.Leads:
+		return "this instance is not the leader (" + lead.DescribeLeader() + ")"
+	case halt == job.CauseOldCopy:
+		return "this may be an old copy of the ledger (see writ status)"
+	}
+	return "this instance is still taking up what is in flight"
 }
 
 func (e *Engine) refuseResolution(now time.Time, d gate.ResolutionDecision, raw []byte, caller string) job.Answer {

@@ -36,6 +36,8 @@ func settling(w *world, n op.Nonce, change func(*signedop.Resolution), signers .
 	return raw
 }
 
+func evidenceOf(w *world, n op.Nonce) string { return w.engine.Advise(new(w.op(n))).Evidence }
+
 func as(verdict signedop.Verdict, effect op.Effect) func(*signedop.Resolution) {
 	return func(r *signedop.Resolution) { r.Verdict, r.Effect = verdict, effect }
 }
@@ -129,7 +131,7 @@ func TestResolve(t *testing.T) {
 				raw := settling(w, d.Nonce, tt.change, tt.signers...)
 				got := w.engine.Resolve(context.Background(), raw, "test")
 				w.wantOutcome(got, tt.want)
-				if got.Reason != tt.reason || !strings.Contains(got.Detail, tt.says) {
+				if got.Reason != tt.reason || !strings.Contains(got.Detail+evidenceOf(w, d.Nonce), tt.says) {
 					t.Errorf("got %q: %q, want %q and that it says %q", got.Reason, got.Detail, tt.reason, tt.says)
 				}
 				w.wantTypes(d.Nonce, strings.Fields(tt.events)...)
@@ -228,8 +230,8 @@ func TestNoEffectNeedsCompleteTaskHistory(t *testing.T) {
 				w.host.Finding = found(effect, "as it is now")
 				got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 				w.wantOutcome(got, job.Conflict)
-				if !strings.Contains(got.Detail, "the list begins later") {
-					t.Errorf("detail: got %q, want the reason of the search in it", got.Detail)
+				if known := evidenceOf(w, d.Nonce); !strings.Contains(known, "the list begins later") {
+					t.Errorf("evidence: got %q, want the reason of the search in it", known)
 				}
 				w.wantOutcome(w.engine.Resolve(context.Background(),
 					settling(w, d.Nonce, as("failed", op.EffectUnknown), person("alice")), "test"), job.Failed)
@@ -253,8 +255,8 @@ func TestResolveKnowsExitOfForgottenTask(t *testing.T) {
 		w.host.Do(func(h *hosttest.Host) { h.ForgetsTasks = true })
 		got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 		w.wantOutcome(got, job.Conflict)
-		if !strings.Contains(got.Detail, "a child may be at work") {
-			t.Errorf("detail: got %q", got.Detail)
+		if known := evidenceOf(w, d.Nonce); !strings.Contains(known, "a child may be at work") {
+			t.Errorf("evidence: got %q", known)
 		}
 	})
 }
@@ -262,7 +264,7 @@ func TestResolveKnowsExitOfForgottenTask(t *testing.T) {
 // The fence goes with the guest.
 func TestNoEffectNeedsFencedGuest(t *testing.T) {
 	for effect, want := range map[op.Effect]job.Outcome{
-		op.EffectNone: job.Failed, op.EffectDone: job.Conflict, op.EffectPartial: job.Failed, op.EffectUnknown: job.Failed,
+		op.EffectNone: job.Failed, op.EffectDone: job.Conflict, op.EffectPartial: job.Conflict, op.EffectUnknown: job.Failed,
 	} {
 		t.Run("found "+string(effect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -273,8 +275,8 @@ func TestNoEffectNeedsFencedGuest(t *testing.T) {
 				w.host.Finding = found(effect, "as it is now")
 				got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 				w.wantOutcome(got, want)
-				if want == job.Conflict && !strings.Contains(got.Detail, "removed outside writ after it was fenced: as it is now") {
-					t.Errorf("detail: got %q", got.Detail)
+				if known := evidenceOf(w, d.Nonce); effect == op.EffectDone && !strings.Contains(known, "removed outside writ after it was fenced: as it is now") {
+					t.Errorf("evidence: got %q", known)
 				}
 			})
 		})
@@ -295,8 +297,8 @@ func TestResolveConflictsWithRunningTask(t *testing.T) {
 				raw := settling(w, d.Nonce, as("failed", effect), person("alice"))
 				got := w.engine.Resolve(context.Background(), raw, "test")
 				w.wantOutcome(got, job.Conflict)
-				if !strings.Contains(got.Detail, "its task is running") {
-					t.Errorf("detail: got %q", got.Detail)
+				if known := evidenceOf(w, d.Nonce); !strings.Contains(known, "its task is running") {
+					t.Errorf("evidence: got %q", known)
 				}
 				w.wantTypes(d.Nonce, op.TypeStarted, op.TypeLaunching)
 			})

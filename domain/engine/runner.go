@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
@@ -26,6 +27,10 @@ type liveJob struct {
 	heldOp     op.Nonce         // see recovery.hold
 	unanswered bool             // the host didn't answer the last question
 	launchErr  error            // of the request, if this job has tried to send it
+
+	doubt   job.Doubt // what the job's commands have shown
+	heardAt time.Time // when the job last had no unanswered question
+	silent  bool      // see silentAfter
 
 	look        *host.Look // see withLook
 	secondLooks int        // how many have begun
@@ -58,6 +63,9 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 	for {
 		if f, ok := cmd.(job.Finish); ok {
 			l.answer = f.Answer
+			if l.recovery != nil {
+				e.recovery.probeForAdvice(l)
+			}
 			e.logEnd(l)
 			if l.job.Committed() {
 				e.applyLateNo(e.running, l.job.Op())
@@ -77,17 +85,39 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 		l.unanswered = e.recovery.noteProgress(l.job, cmd, l.unanswered)
 		l.traceStage()
 
-		res, killed := e.carryOut(l.traceContext(ctx), l, cmd)
+		res, killed := e.carryOutOrLetGo(l.traceContext(ctx), l, cmd)
 		if killed {
 			l.answer = killedAnswer(l.job)
 			return
 		}
 
-		cmd = l.job.Step(e.detector.Now(), res)
+		now := e.detector.Now()
+		l.doubt.Note(res)
+		cmd = l.job.Step(now, res)
 		if l.job.Claimed() {
 			e.accept(l)
+			e.watchHost(l, cmd, now)
 		}
 	}
+}
+
+// carryOutOrLetGo is carryOut, but lets people preempt a run while the host is silent. Such a run only pauses and repeats its
+// question, so canceling that loses nothing.
+//
+//nolint:contextcheck // the preemption has its own context
+func (e *Engine) carryOutOrLetGo(ctx context.Context, l *liveJob, cmd job.Command) (res job.Result, killed bool) {
+	if l.recovery != nil || !l.silent {
+		return e.carryOut(ctx, l, cmd)
+	}
+
+	run := &recoveryJob{Job: l.job}
+	defer e.recovery.makePreemptible(run, l.heldOp)()
+
+	res, killed = e.carryOut(l.traceContext(run.preempted), l, cmd)
+	if _, paused := res.(job.Paused); paused && run.preempted.Err() != nil {
+		res = job.Paused{Preempted: l.job.NotResponding()}
+	}
+	return res, killed
 }
 
 // contextFor returns the context for a command. A recovery's questions can be repeated, so they are canceled
@@ -162,7 +192,7 @@ func (e *Engine) endJob(l *liveJob) {
 		delete(e.wipes, o.Nonce) // it can't launch any more, and a new attempt reads the keeps again
 		if l.answer.Outcome == job.Indeterminate && o.Started != nil {
 			// Under the lock, so that Wait finds the op live or parked, and before the target is unlocked.
-			e.recovery.park(&o, l.answer, l.job.MayStillAct(), l.job.Alarm())
+			e.recovery.park(&o, l.answer, l.doubt, l.job.MayStillAct(), l.job.Alarm())
 			e.recovery.noteLaunchError(&o, l.launchErr)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -166,6 +167,14 @@ func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, s
 		Details: map[string]string{"op": opID, "request": n.Short()},
 		view:    "op/" + string(n), people: append([]string{}, resolvers...),
 	}
+}
+
+// WithAdvice replaces the text of an unresolved op's notice, unless the advice is nil.
+func (n Notice) WithAdvice(a *job.Advice) Notice {
+	if a != nil {
+		n.Text = strings.Join(a.Lines(), "\n") + "\nFor the evidence, run writ recovery show " + shortNonce(n.Nonce)
+	}
+	return n
 }
 
 func unresolvedID(opID string) string { return "op-" + opID + "-unresolved" }

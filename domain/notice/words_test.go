@@ -119,7 +119,7 @@ func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 		"../bin/next.go", "../bin/followop.go", "../bin/release.go", "../bin/keeper/starts.go",
 		"../request/end.go", "../bin/keeper/guestread.go", "../host/precondition*.go",
 		"../engine/job/run.go", "../engine/job/recovery.go", "../engine/job/lift.go", "../engine/job/status.go",
-		"../engine/recovery_mayact.go", "../../adapters/proxmox/executor/class_*.go",
+		"../engine/recovery_look.go", "../../adapters/proxmox/executor/class_*.go",
 		"../../adapters/proxmox/executor/fence_lift.go",
 		"../../adapters/proxmox/executor/fence_protect.go", "../../adapters/proxmox/inventory/*.go",
 		"../../adapters/proxmox/plan*.go",

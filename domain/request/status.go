@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -83,6 +84,9 @@ type Status struct {
 	RetryAt      time.Time `json:"retry_at,omitzero" doc:"When the leader checks again at the latest whether an obstacle is gone."`
 	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that. If its void has left the guest protected, it says so. With may_have_run, it says how to check."`
 
+	NeedsPeople bool        `json:"needs_people,omitzero" doc:"The running order doesn't end until people repair something, or settle it."`
+	Advice      *job.Advice `json:"advice,omitempty" doc:"The recovery queue's advice, if the outcome is unknown. It takes the scope read. The status inside a request omits it."`
+
 	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
 	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`
 
@@ -111,7 +115,7 @@ type Status struct {
 	Guest      bin.State `json:"guest,omitempty" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"The state of the wait to which the order belongs, even under a newer order."`
 	RecycledAt time.Time `json:"recycled_at,omitzero" doc:"When the guest entered the recycle bin."`
 	KeptBy     string    `json:"kept_by,omitempty" doc:"The caller whose keep ended that wait."`
-	Damage     *Damage   `json:"damage,omitempty" doc:"Set if a destroy of the guest was half done, by this order or another of its wait."`
+	Damage     *Damage   `json:"damage,omitempty" doc:"Set if a destroy of the guest was or may be half done, by this order or another of its wait."`
 }
 
 // Word returns the status in one word: its outcome, or else its phase.
@@ -164,6 +168,7 @@ type Damage struct {
 	Disks     []string `json:"disks" nullable:"false" doc:"The disks that the guest had, and may have lost."`
 	Snapshots []string `json:"snapshots" nullable:"false" doc:"The same for its snapshots. Proxmox VE may still list them."`
 	Finding   string   `json:"finding" doc:"What the service found after the destroy, for people."`
+	Unproven  bool     `json:"unproven,omitzero" doc:"People settled the destroy as unknown, and the service saw no damage."`
 }
 
 // String warns the people who keep the guest.
@@ -172,5 +177,9 @@ func (d Damage) String() string {
 	if len(d.Snapshots) > 0 {
 		lost += " and snapshots (" + strings.Join(d.Snapshots, ", ") + ")"
 	}
-	return "its destroy was half done, so it may have lost some of " + lost + ": " + d.Finding
+	was := "was"
+	if d.Unproven {
+		was = "may be"
+	}
+	return "its destroy " + was + " half done, so it may have lost some of " + lost + ": " + d.Finding
 }

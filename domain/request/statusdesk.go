@@ -48,7 +48,13 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 			return Status{}, err
 		}
 	}
-	return StatusOf(d.withFindings(ctx, in), p, d.cfg.Clock.Now()), nil
+
+	in = d.withFindings(ctx, in)
+	s := StatusOf(in, p, d.cfg.Clock.Now())
+	if by.ReadsAll && (in.Undecided || s.NeedsPeople) {
+		s.Advice = in.Advice
+	}
+	return s, nil
 }
 
 // withFindings adds what this service has found on the host. It doesn't ask the host.
@@ -59,7 +65,12 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 		})
 	}
 	if recovery, ok := d.cfg.Engine.(interface{ Waiting() map[op.Nonce]string }); ok && in.Op.State.InFlight() {
-		in.Remark = recovery.Waiting()[in.Op.Nonce]
+		if what := recovery.Waiting()[in.Op.Nonce]; what != "" {
+			in.Remark = "writ is waiting for " + what
+		}
+	}
+	if adviser, ok := d.cfg.Engine.(job.Adviser); ok && in.Op.State.InFlight() {
+		in.Advice = adviser.Advise(&in.Op)
 	}
 
 	in.Halt = d.halt()

@@ -59,7 +59,14 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 func (in *Streams) addRun(s *Status) {
 	need := NeedTask
 	s.Phase, s.Why = PhaseRunning, in.Remark
+	s.NeedsPeople = in.Advice.NeedsPeople()
+
+	// Tools and requesters read this, so it only says whether people are needed.
 	switch {
+	case in.Undecided && in.Advice.EndsAlone():
+		need, s.Why = NeedSettlement, "writ is checking what happened, and needs no help so far"
+	case in.Undecided && s.NeedsPeople:
+		need, s.Why = NeedSettlement, "it needs people"
 	case in.Undecided:
 		need, s.Why = NeedSettlement, ""
 	case in.Op.State == op.StateStarted:
@@ -238,11 +245,16 @@ func (in *Streams) keep() bin.Keep {
 
 // damage sums up the half-done destroys of the order's wait; nil if there were none.
 func (in *Streams) damage() *Damage {
-	var d Damage
+	d := Damage{Unproven: true}
 	var findings []string
 	for _, o := range append([]op.Op{in.Op}, in.Others...) {
 		if o.State == op.StateFailed && o.Launching != nil && o.Started.Class == op.GuestDestroy {
-			d.Disks, findings = append(d.Disks, o.Launching.Observed.Volumes...), append(findings, o.Failed.Message)
+			d.Disks = append(d.Disks, o.Launching.Observed.Volumes...)
+			d.Unproven = d.Unproven && o.Failed.Effect == op.EffectUnknown && o.Failed.Evidence == nil
+			if o.Failed.Resolution != nil && o.Failed.Evidence != nil { // other messages quote their evidence
+				findings = append(findings, o.Failed.Evidence.Reasons...)
+			}
+			findings = append(findings, o.Failed.Message)
 		}
 	}
 	if len(findings) == 0 {

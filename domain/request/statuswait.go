@@ -32,7 +32,7 @@ var needs = map[Need]struct {
 	NeedLaunch:     {"its launch", 2 * time.Minute, findCause},
 	NeedRetry:      {"the next attempt", time.Minute, "Remove the cause, or decline the request. writ keeps trying"},
 	NeedTask:       {"Proxmox VE to finish it", 10 * time.Minute, "If it hangs, check its task and its storage: see writ recovery show ID"},
-	NeedSettlement: {"people to settle its unknown outcome", 0, "See writ recovery show ID"},
+	NeedSettlement: {"its unknown outcome to be settled", 0, "See writ recovery show ID"},
 	NeedResume:     {"the service to resume", 0, "To see how to end the halt: writ status"},
 }
 

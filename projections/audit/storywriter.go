@@ -75,6 +75,11 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		if ev, err := op.Decode(e.Type, e.Data); err == nil {
 			step.At = op.HeaderOf(ev).At
 			step.Text, step.Details = t.words(ev, e.Position)
+
+			endsAttempt := e.Type == op.TypeSucceeded || e.Type == op.TypeFailed
+			if sound && endsAttempt && op.HeaderOf(ev).InLaterTermThan(o.Started.Header) {
+				step.Details = append(step.Details, "it was finished after a restart or takeover, by instance "+op.HeaderOf(ev).Instance)
+			}
 		} else {
 			step.Text = "it can't be read: " + err.Error()
 		}

@@ -13,6 +13,8 @@ type Attempt struct {
 	Began   time.Time `json:"began" doc:"When it was claimed."`
 	Ended   time.Time `json:"ended,omitzero" doc:"When writ recorded its end. After a crash, that can be long after the task has ended."`
 	Seconds *float64  `json:"seconds,omitzero" nullable:"false" doc:"The time between the two. Omitted while the attempt is in flight."`
+
+	Recovered bool `json:"recovered,omitzero" doc:"It was finished after a restart or takeover."`
 }
 
 // noteAttempt updates the attempts after the op has accepted an event.
@@ -22,15 +24,16 @@ func (b *Op) noteAttempt(o *op.Op, eventType string) {
 		b.Attempts = append(b.Attempts, Attempt{Attempt: o.Attempt, Outcome: stateInFlight, Began: o.Started.At.UTC()})
 		b.Attempts = b.Attempts[max(0, len(b.Attempts)-maxEvents):]
 	case op.TypeSucceeded:
-		b.endAttempt(o.State, o.Succeeded.At)
+		b.endAttempt(o, o.Succeeded.Header)
 	case op.TypeFailed:
-		b.endAttempt(o.State, o.Failed.At)
+		b.endAttempt(o, o.Failed.Header)
 	}
 }
 
-func (b *Op) endAttempt(state op.State, at time.Time) {
+func (b *Op) endAttempt(o *op.Op, end op.Header) {
 	last := &b.Attempts[len(b.Attempts)-1] // the state machine accepts no end without a start
-	last.Outcome = stateName(state)
-	last.Ended = at.UTC()
-	last.Seconds = new(at.Sub(last.Began).Seconds())
+	last.Outcome = stateName(o.State)
+	last.Ended = end.At.UTC()
+	last.Seconds = new(end.At.Sub(last.Began).Seconds())
+	last.Recovered = end.InLaterTermThan(o.Started.Header)
 }

@@ -70,12 +70,20 @@ type RecoveryItem struct {
 	Since    time.Time `json:"since" doc:"When the operation entered its state."`
 	UPID     string    `json:"upid,omitempty" doc:"The host's task, if known."`
 
+	Advice    *job.Advice `json:"advice,omitempty" doc:"Why the operation is here, whether it ends without people, the next step, and the possible answers. Omitted in answers about the past."`
+	NextCheck time.Time   `json:"next_check,omitzero" doc:"When recovery checks the operation again. Omitted while it is checking."`
+
 	Indeterminate bool         `json:"indeterminate" doc:"The last check couldn't determine the outcome. Recovery keeps checking. If the host no longer has the evidence, people must settle the operation."`
 	WaitsFor      string       `json:"waits_for" doc:"What the operation is waiting for."`
 	Detail        string       `json:"detail,omitempty" doc:"What recovery knew, and what it lacked, at its last check."`
 	Look          []string     `json:"look" nullable:"false" doc:"What to check before settling the operation."`
 	Resolutions   []Resolution `json:"resolutions,omitempty" nullable:"false" doc:"Signed resolutions that need more signatures, newest first."`
 	Corrupt       string       `json:"corrupt,omitempty" doc:"Why the stream is corrupt. A corrupt operation never runs, and can't be settled."`
+}
+
+// NeedsAttention reports whether the op's outcome is unknown, and recovery isn't expected to find it alone.
+func (it RecoveryItem) NeedsAttention() bool {
+	return it.Corrupt != "" || (it.Indeterminate && !it.Advice.EndsAlone())
 }
 
 type recoveryOutput struct{ Body Recovery }
@@ -217,6 +225,17 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	if left.OpID == o.OpID && left.State == o.State && left.Outcome == job.Indeterminate {
 		item.Indeterminate, item.Detail = true, left.Detail
 		item.WaitsFor = "evidence from the host, which recovery keeps checking for; or a signed resolution"
+	}
+
+	if adviser, ok := a.RecoveryEngine.(job.Adviser); ok {
+		item.Advice = adviser.Advise(&o)
+	}
+	if item.Advice != nil {
+		item.Detail = cmp.Or(item.Advice.Evidence, item.Detail)
+		item.NextCheck = item.Advice.NextCheck.UTC()
+	}
+
+	if takesAnswer := item.Advice != nil && len(item.Advice.Possible()) > 0; takesAnswer || item.Indeterminate {
 		if item.Resolutions, err = a.signedResolutions(ctx, &o); err != nil {
 			return RecoveryItem{}, false, err
 		}
@@ -229,6 +248,7 @@ func corruptItem(it recoveryqueue.Item, why string) RecoveryItem {
 	return RecoveryItem{
 		Nonce: string(it.Nonce), OpID: it.OpID, Class: string(it.Class), Target: TargetOf(it.Target), Attempt: it.Attempt,
 		State: stateName(it.State), Since: it.Since.UTC(), UPID: it.UPID, Corrupt: why,
+		Advice:   job.Advise(&op.Op{Nonce: it.Nonce}, job.Doubt{Cause: job.CauseCorrupt}),
 		WaitsFor: "an operator: the op won't run, and no resolution can be recorded",
 		Look:     []string{"the ledger: compare its stream with a backup or another replica"},
 	}

@@ -65,7 +65,7 @@ func (a *recoveryAPI) registerSettle() {
 		403: "The gate refused it (see reason), or the caller lacks the scope.",
 		409: "Nothing was changed. The resolution names another operation, another attempt or an older state; " +
 			"the operation has ended; recovery is working on it (reason held: retry shortly); " +
-			"or the resolution claims no effect while an effect is still possible.",
+			"or the evidence rules its answer out (see the advice in the recovery queue).",
 		422: "The resolution or the request is malformed.",
 		503: "The ledger or the host is unreachable, or the service is stopping. " +
 			"The resolution may have been recorded: submit it again to find out.",

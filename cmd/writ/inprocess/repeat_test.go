@@ -89,6 +89,9 @@ func TestRepeatReportsEveryEndOfOp(t *testing.T) {
 					go func() { first <- opened.RunJob(t.Context(), intent, s.writ, exec) }()
 					if c.settled {
 						clocktest.Pass(time.Second) // recovery takes longer
+						if c.effect == op.EffectDone {
+							s.Sim.DestroyGuest(100)
+						}
 						s.settle(opened, must(journal.LoadOp(t.Context(), store, s.ledgerID(), nonce)), c.effect)
 					}
 					if r := <-first; errors.Is(r.Err, inprocess.ErrUnknown) != (c.effect == op.EffectUnknown) {

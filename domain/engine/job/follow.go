@@ -80,7 +80,7 @@ func (j *Job) askAgain(what string, err error, again Command) Command {
 		most = recoverAskTries
 	}
 	if j.Resumable && j.task.unanswered >= most {
-		return j.indeterminate(j.task.notResponding)
+		return j.indeterminate(CauseUnreachable, j.task.notResponding)
 	}
 	return j.pause(j.timing.HostRetry, j.timing.HostRetryMax, again)
 }
@@ -167,7 +167,7 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		late := j.beganTooLate(in.Finding)
 		j.task.alarm = late.Text
 		if late.Exists() {
-			return j.indeterminate(said + ", but " + j.task.alarm)
+			return j.indeterminate(CauseBeganLate, said+", but "+j.task.alarm)
 		}
 		return j.record(phaseEnd, &op.Succeeded{
 			Header: j.header(now), ExitStatus: j.task.exitStatus, Evidence: ev, Residue: journal.FitLines(in.Finding.Residue),
@@ -200,7 +200,8 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		}
 	}
 
-	return j.indeterminate(said + ", and the host's state does not decide: " + reasonsBesides(said, ev.Reasons))
+	cause := CauseAfterTask(j.task.forgotten, in.Finding)
+	return j.indeterminate(cause, said+", and the host's state does not decide: "+reasonsBesides(said, ev.Reasons))
 }
 
 // reasonsBesides joins the reasons that a message doesn't begin with already. Probes also quote the task's error.

@@ -42,7 +42,7 @@ func (j *Job) endCall(now time.Time) Command {
 	case j.task.ended:
 		return j.fail(now, op.KindTaskFailed, op.EffectUnknown, fmt.Sprintf("%s; %s", said, op.NotVerified), nil)
 	}
-	return j.indeterminate(said + ", so people must settle it")
+	return j.indeterminate(CauseNoHistory, said+", so people must settle it")
 }
 
 // lostCallReason is why recovery leaves an announced host-call to people.

@@ -36,22 +36,26 @@ func (j *Job) Alarm() string { return j.task.alarm }
 func (j *Job) Contested() *op.Contested { return j.task.contested }
 
 // Preemptible reports whether the job may let go of the op between two questions, so that people can settle
-// it or the service can stop. Only a recovery may, because its successor continues from the record, and not
-// while it knows something that isn't recorded yet.
+// it or the service can stop. Its successor continues from the record, so the job may not while it knows something
+// that isn't recorded yet. A run only may while the host doesn't answer.
 func (j *Job) Preemptible() bool {
-	return j.Recovering() && j.task.contested == nil && j.phase != phaseReadContested
+	mayLetGo := j.Recovering() || (j.Resumable && j.Unanswered())
+	return mayLetGo && j.task.contested == nil && j.phase != phaseReadContested
 }
 
 // Unanswered reports whether the host did not answer the last question about an op in flight.
 func (j *Job) Unanswered() bool { return j.task.notResponding != "" }
 
-// WaitsFor tells people what the job's present command waits for; empty if that isn't worth reporting.
+// NotResponding returns the question that the host doesn't answer, and its error.
+func (j *Job) NotResponding() string { return j.task.notResponding }
+
+// WaitsFor completes "waiting for …" for the job's present command; empty if that isn't worth reporting.
 func (j *Job) WaitsFor(cmd Command) string {
 	if j.task.notResponding != "" {
-		return fmt.Sprintf("%s. It is asked again", j.task.notResponding)
+		return "an answer: " + j.task.notResponding
 	}
 	if p, ok := cmd.(Pause); ok {
-		return fmt.Sprintf("%s, again in %s", waitsFor(j.afterPause), p.For)
+		return fmt.Sprintf("%s (next try in %s)", waitsFor(j.afterPause), p.For)
 	}
 	return waitsFor(cmd)
 }
@@ -59,23 +63,23 @@ func (j *Job) WaitsFor(cmd Command) string {
 func waitsFor(cmd Command) string {
 	switch c := cmd.(type) {
 	case LockTarget:
-		return "another op on the same target is looked into first"
+		return "another op on the same target"
 	case FindTasks:
-		return "the host is asked for the tasks that its request may have started"
+		return "the host's list of tasks"
 	case TakeTask:
-		return "the task that was found is put on record as its own"
+		return "the ledger to record its task"
 	case RaiseFence:
-		return "the fence against a late request is raised"
+		return "the host to block a late call"
 	case LiftFence:
-		return "the guest is being checked before its protection is removed"
+		return "a check of the guest, before its protection is removed"
 	case AskTask:
-		return "the host is being asked for the status of its task: " + journal.FitText(c.UPID)
+		return "the status of its task " + journal.FitText(c.UPID)
 	case ProbeHost:
-		return "the target is compared with what was announced"
+		return "a check of the target"
 	case Append:
-		return "what was found is put on record"
+		return "the ledger to record the result"
 	case ReadOp, RecordContested:
-		return "its record is being read"
+		return "a read of its record"
 	}
 	return ""
 }

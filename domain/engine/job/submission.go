@@ -114,6 +114,7 @@ func (o Outcome) String() string {
 type Answer struct {
 	Outcome Outcome
 	Reason  gate.Reason // of RefusedByGate
+	Cause   Cause       // of Indeterminate, if the job has found one
 	Detail  string      // for people: what happened and what to do
 
 	OpID    string // empty if there is no attempt

@@ -157,12 +157,16 @@ func (c *Client) Recovery(ctx context.Context) (ops.Recovery, error) {
 	return get[ops.Recovery](ctx, c, "/v1/recovery")
 }
 
-// FindInFlight finds an operation in flight by its nonce, the beginning of it, or the id of an
-// attempt.
+// FindInFlight finds an operation in flight by its nonce, the beginning of it, the id of an
+// attempt, or its guest.
 func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryItem, error) {
 	r, err := c.Recovery(ctx)
 	if err != nil {
 		return ops.RecoveryItem{}, err
+	}
+
+	if !IsID(given) {
+		return inFlightOnGuest(r.Ops, strings.TrimSpace(given))
 	}
 
 	if given = BareID(given); IsOpID(given) {
@@ -195,6 +199,26 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 		why += ", or the service's view lags behind its ledger"
 	}
 	return ops.RecoveryItem{}, fmt.Errorf("op %s is not in flight: %s (see writ ops show)", n.Short(), why)
+}
+
+// inFlightOnGuest returns the only operation in flight on the guest with a name or VMID.
+func inFlightOnGuest(all []ops.RecoveryItem, guest string) (found ops.RecoveryItem, _ error) {
+	var choices []string
+	for _, it := range all {
+		hasName := guest != "" && strings.EqualFold(it.Name, guest)
+		if g := it.Target.Guest; g != nil && (hasName || strconv.Itoa(g.VMID) == guest) {
+			found = it
+			choices = append(choices, fmt.Sprintf("%.8s (%s of %s)", it.Nonce, it.Class, TargetText(it.Target, it.Name)))
+		}
+	}
+
+	switch len(choices) {
+	case 1:
+		return found, nil
+	case 0:
+		return found, console.Usagef("%q is not an id, and no op is in flight on such a guest: writ recovery lists the ops", guest)
+	}
+	return ops.RecoveryItem{}, console.Usagef("%s has %d ops in flight, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
 }
 
 // TargetText describes a target in a line. A guest's name is optional.

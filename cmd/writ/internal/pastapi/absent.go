@@ -22,6 +22,8 @@ type idleEngine struct {
 func (idleEngine) Leadership() engine.LeadershipStatus { return engine.LeadershipStatus{} }
 func (idleEngine) Unresolved() []job.Answer            { return nil }
 func (idleEngine) Waiting() map[op.Nonce]string        { return nil }
+func (idleEngine) Advise(*op.Op) *job.Advice           { return nil }
+func (idleEngine) Blocker(op.Target) op.Nonce          { return "" }
 func (idleEngine) Suspended() error                    { return nil }
 
 func (idleEngine) Ready() <-chan struct{} {

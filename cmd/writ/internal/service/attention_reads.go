@@ -65,7 +65,10 @@ func recoveryEntries(queue ops.Recovery) (all []attention.Entry) {
 		switch {
 		case item.Corrupt != "":
 			all = append(all, attention.OfCorruptOp(o))
-		case item.Indeterminate:
+		case item.NeedsAttention():
+			if item.Advice != nil {
+				o.Why = item.Advice.Why
+			}
 			all = append(all, attention.OfUnknownOutcome(o))
 		}
 	}

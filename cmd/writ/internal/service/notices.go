@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/projections/feed"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -117,8 +118,17 @@ func (n *notifier) current(ctx context.Context) []notice.Notice {
 	}
 	for _, a := range s.Engine.Unresolved() {
 		// Recovery settles most of them within minutes.
-		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > recoveryqueue.UsualRecovery {
-			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.feed().DocumentOf(ctx, a.Nonce), a.Detail, a.Since, n.resolvers(ctx)))
+		if a.Outcome != job.Indeterminate || now.Sub(a.Since) <= recoveryqueue.UsualRecovery {
+			continue
+		}
+
+		var advice *job.Advice // without the ledger, the notice only has the evidence
+		if o, err := journal.LoadOp(ctx, s.Store, s.Store.LedgerID(), a.Nonce); err == nil && o.State.InFlight() {
+			advice = s.Engine.Advise(&o)
+		}
+		if !advice.EndsAlone() {
+			unresolved := notice.OfUnresolved(a.OpID, a.Nonce, s.feed().DocumentOf(ctx, a.Nonce), a.Detail, a.Since, n.resolvers(ctx))
+			all = append(all, unresolved.WithAdvice(advice))
 		}
 	}
 	return all

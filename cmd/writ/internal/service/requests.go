@@ -25,6 +25,8 @@ import (
 var _ interface {
 	Unresolved() []job.Answer
 	Waiting() map[op.Nonce]string
+	Blocker(t op.Target) op.Nonce
+	job.Adviser
 } = promptEngine{}
 
 // A requestsPart accepts requests and maintains the open ones.

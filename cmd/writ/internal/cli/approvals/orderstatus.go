@@ -154,6 +154,12 @@ func orderStatusText(w io.Writer, s *request.Status) {
 		row("late no", no.String(), true)
 	}
 	row("since", console.Time(s.WaitingSince), !s.WaitingSince.IsZero())
+	if a := s.Advice; a != nil {
+		row("why", a.Why+". "+a.Outlook, true)
+		row("next", a.Next, true)
+		row("to settle", a.Command, true)
+		row("answers", strings.Join(a.Possible(), ", "), a.NeedsPeople())
+	}
 	row("what helps", s.Remedy, !s.IsOver())
 	row("to retry", s.ToRetry, true)
 	row("CAREFUL", s.Remedy, s.IsOver())

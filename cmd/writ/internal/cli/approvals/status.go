@@ -178,7 +178,7 @@ func (s *status) unread(list, what string, err error) {
 
 func (s *status) countRunning(queue ops.Recovery) {
 	for _, o := range queue.Ops {
-		if !o.Indeterminate && o.Corrupt == "" {
+		if !o.NeedsAttention() {
 			s.Running++
 		}
 	}

@@ -1,10 +1,9 @@
 package ops
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,28 +12,28 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 const recoveryLong = `Shows and settles operations that are in flight.
 
-An operation is indeterminate if writ can't know whether its request took effect, for example
-because the answer was lost and the node can't be reached. writ never guesses: it keeps asking,
-blocks other operations on the same target, and leaves the operation here until the host has
-evidence or people decide:
+The outcome of an operation is unknown (indeterminate) if writ can't tell whether its call took
+effect, for example because the reply was lost and the node is off. writ never guesses. It keeps
+checking, and holds back other operations on the same target, until it has proof or people decide:
 
-  writ recovery ls
-  writ recovery show ID               what is known, and what to check
-  writ recovery sign ID ...           sign what happened
-  writ cosign FILE ...                if the role needs more people
-  writ recovery resolve FILE          submit it`
+  writ recovery              what is in flight, and whether it needs you
+  writ recovery show ID      why, and what to do
+  writ recovery settle ID    sign what happened, and submit that
+
+For a key on another machine, use writ recovery sign, writ cosign and writ recovery resolve.`
 
 func newRecoveryCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "recovery", Short: "See and settle ops that are in flight", Long: recoveryLong,
 	}
-	cmd.AddCommand(newRecoveryLsCmd(a), newRecoveryShowCmd(a), newRecoverySignCmd(a), newRecoveryResolveCmd(a))
-	return cmd
+	cmd.AddCommand(newRecoveryLsCmd(a), newRecoveryShowCmd(a), newRecoverySettleCmd(a), newRecoverySignCmd(a), newRecoveryResolveCmd(a))
+	return console.ListByDefault(cmd)
 }
 
 func recoveryState(it ops.RecoveryItem) string {
@@ -106,23 +105,37 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 	}
 
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "ID\tCLASS\tTARGET\tATTEMPT\tSTATE\tFOR\tWAITS FOR")
+	fmt.Fprintln(t, "ID\tWHAT\tSTATE\tFOR\tENDS\tWHY")
 	stuck := 0
 	for _, it := range r.Ops {
-		if it.Indeterminate {
+		if it.NeedsAttention() || it.Advice.NeedsPeople() {
 			stuck++
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
-			op.Nonce(it.Nonce).Short(), it.Class, apiclient.TargetText(it.Target, it.Name), it.Attempt,
-			recoveryState(it), now.Sub(it.Since).Round(time.Second), console.Plain(it.WaitsFor))
+
+		ends, why := "-", "waiting for "+console.Plain(it.WaitsFor) // older services and the past have no advice
+		if it.Advice != nil {
+			ends, why = cmp.Or(endings[it.Advice.Ends], string(it.Advice.Ends)), it.Advice.Why
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
+			op.Nonce(it.Nonce).Short(), whatText(it), recoveryState(it), now.Sub(it.Since).Round(time.Second), ends, console.OneLine(why))
 	}
 	_ = t.Flush()
 
 	if stuck > 0 {
 		fmt.Fprintln(w)
-		console.Paragraph(w, console.Count(stuck, "op is", "ops are")+
-			" indeterminate: writ recovery show ID says what is known and what to look at.")
+		console.Paragraph(w, console.Count(stuck, "op needs", "ops need")+" you: writ recovery show ID says what to do.")
 	}
+}
+
+var endings = map[job.Ending]string{
+	job.EndsByItself: "by itself", job.EndsAfterRepair: "after a repair", job.EndsByPeople: "needs you", job.EndsUnknown: "ask the leader",
+}
+
+func whatText(it ops.RecoveryItem) string {
+	if it.Class == "" {
+		return "an unreadable op"
+	}
+	return it.Class + " of " + apiclient.TargetText(it.Target, it.Name)
 }
 
 // protectedGuestsText lists the guests that are protected for ended operations.
@@ -138,63 +151,5 @@ func protectedGuestsText(w io.Writer, guests []ops.FencedGuest) {
 		}
 		fmt.Fprintf(w, "  %s, %s %s: %s: %s\n", apiclient.TargetText(g.Target, g.Name), g.Class,
 			op.Nonce(g.Nonce).Short(), who, console.OneLine(console.Plain(g.Detail)))
-	}
-}
-
-func newRecoveryShowCmd(a *app) *cobra.Command {
-	var f apiclient.Flags
-	cmd := &cobra.Command{
-		Use:   "show ID",
-		Short: "Show what is known of an op in flight, and what to check",
-		Long: `Shows the state of an operation in flight, what is known and missing, and what to check before
-settling it. Give the eight digits that lists show, or the op that writ submit shows.`,
-		Args: console.OneArg("the id that lists show"),
-		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
-			it, err := c.FindInFlight(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			return a.Show(it, func(w io.Writer) { recoveryItemText(w, it, a.Now()) })
-		}),
-	}
-	asof.Register(a.Console, cmd, &f, asof.Recovery)
-	return cmd
-}
-
-func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
-	w = console.SafeWriter{W: w}
-	t := console.NewTable(w)
-	row := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(console.PlainTimes(value)))
-		}
-	}
-
-	row("id", op.Nonce(it.Nonce).Short())
-	row("what", it.Class)
-	row("target", apiclient.TargetText(it.Target, it.Name))
-	row("op", apiclient.AttemptText(w, it.OpID, it.Attempt))
-	row("state", fmt.Sprintf("%s since %s (%s)",
-		recoveryState(it), console.ExactTime(it.Since), now.Sub(it.Since).Round(time.Second)))
-	if it.Revision != nil {
-		row("revision", fmt.Sprint(*it.Revision))
-	}
-	row("upid", it.UPID)
-	row("waits for", console.Plain(it.WaitsFor))
-	row("known", console.Plain(it.Detail))
-	row("CORRUPT", it.Corrupt)
-	for _, r := range it.Resolutions {
-		row("resolution", fmt.Sprintf("signed by %s; %s", strings.Join(r.SignedBy, ", "), r.Missing))
-	}
-	_ = t.Flush()
-
-	fmt.Fprint(w, "\nLook at:\n")
-	for _, l := range it.Look {
-		fmt.Fprintf(w, "  - %s\n", console.Plain(l))
-	}
-	if it.Indeterminate {
-		fmt.Fprintf(w, "\nSettle it once you know the result, or know that it can't be determined:\n"+
-			"  writ recovery sign %s --verdict ... --effect ... --reason ... (see writ recovery sign --help)\n",
-			op.Nonce(it.Nonce).Short())
 	}
 }

@@ -40,9 +40,10 @@ type resolutionResult struct {
 
 const recoverySignLong = `Makes a resolution: a signed statement about what happened in one attempt of an operation. It is
 a file, which takes effect when it is submitted (writ recovery resolve). The operation then ends
-with this result, and the resolution stays on record.
+with this result, and the resolution stays on record. If your key is on this machine, writ recovery
+settle does both in one step.
 
-Before you sign, check what writ recovery show lists. Then state what you have seen:
+Before you sign, follow the advice of writ recovery show. Then state what you have seen:
 
   --verdict succeeded                  it did everything that the writ orders
   --verdict failed --effect none       it did nothing, and nothing of it can still act;
@@ -60,7 +61,7 @@ func newRecoverySignCmd(a *app) *cobra.Command {
 	var f recoverySignFlags
 	cmd := &cobra.Command{
 		Use:   "sign ID --verdict succeeded|failed --effect EFFECT --reason TEXT --key FILE",
-		Short: "Sign what happened to an op, if the evidence doesn't decide it",
+		Short: "Write a signed resolution to a file, such as for an offline key",
 		Long:  recoverySignLong,
 		Example: `  writ recovery sign 6f1c9a0e --verdict failed --effect unknown \
       --requested-by alice --reason "INC-7: node pve1 burned down" --key ~/.ssh/writ_bob`,
@@ -188,19 +189,26 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 	if err != nil {
 		return nil, err
 	}
-	n := op.Nonce(it.Nonce)
-	switch {
-	case it.Corrupt != "" || it.Revision == nil:
-		return nil, fmt.Errorf("op %s can't be settled, its stream is corrupt: %s", n.Short(), it.Corrupt)
-	case *it.Revision == 0:
-		return nil, fmt.Errorf(
-			"op %s has not sent anything to the host and will end automatically: there is nothing to settle", n.Short())
+	if err := checkSettleable(it); err != nil {
+		return nil, err
 	}
 
-	res.Nonce = n
+	res.Nonce = op.Nonce(it.Nonce)
 	res.Attempt = it.Attempt
 	res.Revision = *it.Revision
 	return &it, nil
+}
+
+// checkSettleable rejects an op that has no revision for a resolution to name.
+func checkSettleable(it ops.RecoveryItem) error {
+	short := op.Nonce(it.Nonce).Short()
+	switch {
+	case it.Corrupt != "" || it.Revision == nil:
+		return fmt.Errorf("op %s can't be settled, its stream is corrupt: %s", short, it.Corrupt)
+	case *it.Revision == 0:
+		return fmt.Errorf("op %s has not sent anything to the host and will end automatically: there is nothing to settle", short)
+	}
+	return nil
 }
 
 // showClaim prints the resolution before it is signed.
@@ -212,17 +220,9 @@ func (a *app) showClaim(res signedop.Resolution, it *ops.RecoveryItem) {
 		fmt.Fprint(w, "\n  The service was not asked: check yourself that operation, attempt and event are correct.\n\n")
 		return
 	}
-	fmt.Fprintf(w, "\n  The op: %s of %s, %s since %s\n",
-		it.Class, apiclient.TargetText(it.Target, it.Name), recoveryState(*it), console.ExactTime(it.Since))
-	if it.Detail != "" {
-		fmt.Fprintf(w, "  Known:  %s\n", it.Detail)
-	}
-	if !it.Indeterminate {
-		fmt.Fprint(w, "  Note: it is not indeterminate. writ is still working on it, and it may end without a resolution.\n")
-	}
-	fmt.Fprint(w, "\n  Have you looked at:\n")
-	for _, l := range it.Look {
-		fmt.Fprintf(w, "    - %s\n", console.Plain(l))
-	}
+
+	fmt.Fprintln(w)
+	adviceText(w, *it)
+	warnOfAnswer(w, it.Advice, res.Effect) // the file may be submitted after things have changed
 	fmt.Fprintln(w)
 }

@@ -2,8 +2,10 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"time"
 
@@ -15,11 +17,13 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/domain/op"
 )
 
-// A settlement is the output of resolve and void.
+// A settlement is the output of settle, resolve and void.
 type settlement struct {
-	Settled *ops.Settled `json:"settled,omitempty"`
+	Settled *ops.Settled    `json:"settled,omitempty"`
+	Signed  *ops.Resolution `json:"signed,omitempty"` // if more people must sign
 	apiclient.Failure
 }
 
@@ -66,7 +70,7 @@ Exit codes:
   8  undecided: the service or the host can't be reached, or recovery is working on the
      operation; try again
   9  the resolution doesn't match the operation (another attempt, newer events, or it has
-     ended), or its effect is none and something of the attempt may still act`,
+     ended), or the evidence rules its answer out`,
 		Args: console.OneArg("the resolution"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if retry < 0 {
@@ -74,6 +78,10 @@ Exit codes:
 			}
 
 			file, err := writfile.ReadFile(args[0])
+			if errors.Is(err, fs.ErrNotExist) && apiclient.IsID(args[0]) {
+				return fmt.Errorf("%w. This command takes a file from writ recovery sign. "+
+					"To settle the op in one step, run writ recovery settle %s", err, apiclient.BareID(args[0]))
+			}
 			if err != nil {
 				return err
 			}
@@ -85,7 +93,9 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			return a.showSettlement(resolve(cmd.Context(), c, file, retry))
+
+			const again = "Submit the same resolution again; it settles the op at most once."
+			return a.showSettlement(resolve(cmd.Context(), c, file.Nonce(), file.Raw, retry, again))
 		},
 	}
 
@@ -95,13 +105,12 @@ Exit codes:
 }
 
 // resolve submits a resolution, and retries while that may help.
-func resolve(ctx context.Context, c *apiclient.Client, file *writfile.File, retry time.Duration) settlement {
-	body := map[string][]byte{"envelope": file.Raw} // base64 in JSON
+func resolve(ctx context.Context, c *apiclient.Client, n op.Nonce, envelope []byte, retry time.Duration, again string) settlement {
+	body := map[string][]byte{"envelope": envelope} // base64 in JSON
 	waiting, cancel := context.WithTimeout(ctx, retry)
 	defer cancel()
 	for {
-		s := postSettlement(ctx, c, "/v1/recovery/"+string(file.Nonce())+"/resolve", body,
-			"Submit the same resolution again; it settles the op at most once.")
+		s := postSettlement(ctx, c, "/v1/recovery/"+string(n)+"/resolve", body, again)
 		if s.Problem != nil {
 			s.Code = exitCodeOfResolve(s.Problem)
 		}

@@ -112,5 +112,10 @@ func attemptText(a ops.Attempt) string {
 	if a.Ended.IsZero() {
 		return "has been in flight since " + console.ExactTime(a.Began)
 	}
-	return a.Outcome + " after " + durationText(a.Ended.Sub(a.Began))
+
+	text := a.Outcome + " after " + durationText(a.Ended.Sub(a.Began))
+	if a.Recovered {
+		text += ", and was finished after a restart or takeover"
+	}
+	return text
 }

@@ -1,4 +1,4 @@
-package approvals
+package apiclient
 
 import (
 	"slices"
@@ -8,15 +8,16 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 )
 
-// findKey names the user's key in ~/.ssh, unless the flags say how to sign. Several people may share root's home, so it takes the
+// FindKey names the user's key in ~/.ssh, unless the flags say how to sign. Several people may share root's home, so it takes the
 // caller's key. If the service doesn't know the caller's name, it only takes the key of the one person who has any there.
-func (f *approveFlags) findKey(cmd *cobra.Command) {
-	if f.sign.Given() || len(console.Given(cmd, "key", "agent-key", "attach", "pae")) > 0 {
+func (f *Flags) FindKey(cmd *cobra.Command, key *writfile.KeyFlags) {
+	if key.Given() || len(console.Given(cmd, "key", "agent-key", "attach", "pae")) > 0 {
 		return
 	}
-	c, err := f.client.Open()
+	c, err := f.Open()
 	if err != nil {
 		return // the flags' check asks for a key
 	}
@@ -36,7 +37,7 @@ func (f *approveFlags) findKey(cmd *cobra.Command) {
 	}
 
 	var owners []string
-	f.sign.Find(func(fingerprint string) bool {
+	key.Find(func(fingerprint string) bool {
 		if owner := ownerOf(fingerprint); owner != "" && !slices.Contains(owners, owner) {
 			owners = append(owners, owner)
 		}
@@ -52,6 +53,6 @@ func (f *approveFlags) findKey(cmd *cobra.Command) {
 		person = owners[0]
 	}
 	if err == nil && person != "" {
-		f.sign.Find(func(fingerprint string) bool { return strings.EqualFold(ownerOf(fingerprint), person) })
+		key.Find(func(fingerprint string) bool { return strings.EqualFold(ownerOf(fingerprint), person) })
 	}
 }

@@ -1,0 +1,202 @@
+package job
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// explanations has the words for each cause. NODE stands for the op's node. [situation.explain] refines some of them.
+var explanations = map[Cause]Advice{
+	CauseQueued: {
+		Why:  "it is waiting for its turn, and nothing was sent to the host",
+		Ends: EndsByItself, Outlook: "This ends by itself.",
+	},
+	CauseRunning: {
+		Why:  "Proxmox VE is carrying it out",
+		Ends: EndsByItself, Outlook: "This ends by itself.",
+	},
+	CauseUnchecked: {
+		Why:  "it was interrupted, and writ is checking what happened",
+		Ends: EndsByItself, Outlook: "This usually ends by itself.",
+	},
+	CauseSearching: {
+		Why:  "the call got no clear reply, so writ is looking for its task",
+		Ends: EndsByItself, Outlook: "This usually ends by itself.",
+	},
+	CauseUnreachable: {
+		Why:  "NODE doesn't answer writ's questions about it",
+		Ends: EndsAfterRepair, Outlook: "writ checks the result once NODE answers again.",
+		Next: "Bring NODE and its storages back. If it is lost for good, make sure that it stays off, and settle the operation.",
+	},
+	CauseLateCall: {
+		Why:  "the call got no answer",
+		Ends: EndsByPeople, Outlook: "This needs a person: the call may still be waiting on NODE, and writ can't block it.",
+		Next: "Run `systemctl restart pvedaemon pveproxy` on NODE, check the target, and settle the operation.",
+	},
+	CauseWorkerDied: {
+		Why:  "the task died",
+		Ends: EndsByPeople, Outlook: "This can only end by itself if NODE restarts. A leftover process may still be at work.",
+		Next: "Wait until `ps axf` on NODE shows no process of the task, and settle the operation.",
+	},
+	CauseNoHistory: {
+		Why:  "NODE no longer knows the task",
+		Ends: EndsByPeople, Outlook: "This needs a person: without the task, writ can't tell what the operation did.",
+		Next: "Check the target, and /var/log/pve/tasks on NODE. Then settle the operation.",
+	},
+	CauseWhichTask: {
+		Why:  "NODE has a matching task that may belong to another call",
+		Ends: EndsByPeople, Outlook: "This needs a person: writ can't tell which task is its own.",
+		Next: "Find the task on NODE by its user and time, and wait for its end. Then settle the operation.",
+	},
+	CauseUnclear: {
+		Why:  "the task failed",
+		Ends: EndsByPeople, Outlook: "This needs a person: the target doesn't prove what the operation did.",
+		Next: "Check the target, and the tasks and logs of NODE. Then settle the operation.",
+	},
+	CauseBeganLate: {
+		Why:  "the task began so late that it may have hit another target",
+		Ends: EndsByPeople, Outlook: "This needs a person: the target's name or number may have been reused by then.",
+		Next: "Read in the task's log on NODE what it hit, and restore that if it was the wrong target. Then settle the operation.",
+	},
+	CauseRecord: {
+		Why:  "writ couldn't record its last step",
+		Ends: EndsAfterRepair, Outlook: "Recovery keeps trying, and continues once the ledger accepts its events.",
+		Next: "Check the ledger, and that only one instance leads. If the operation stays here after that, settle it.",
+	},
+	CauseCorrupt: {
+		Why:  "its record is unreadable",
+		Ends: EndsByPeople, Outlook: "This needs a person: the operation can neither run nor be settled.",
+		Next: "Run `writ audit verify`, and compare the ledger with a backup.",
+	},
+	CauseNoHost: {
+		Why:  "the host hasn't answered since writ started",
+		Ends: EndsAfterRepair, Outlook: "Recovery begins once the host answers.",
+		Next: "Bring the host back. If it is lost for good, make sure that it stays off, and settle the operation.",
+	},
+	CauseOldCopy: {
+		Why:  "writ has halted, because this may be an old copy of the ledger",
+		Ends: EndsAfterRepair, Outlook: "Recovery begins once the halt is over.",
+		Next: "Run `writ status`, which says how to end the halt.",
+	},
+	CauseStandby: {
+		Why:  "this instance is a standby",
+		Ends: EndsUnknown, Outlook: "Only the leader knows whether this ends by itself.",
+	},
+}
+
+// explain returns the sentences of the advice.
+func (s *situation) explain() Advice {
+	a := explanations[s.Cause]
+	link := ", and "
+
+	switch {
+	case s.Cause == CauseStandby:
+		a.Why += " (" + s.Leader + ")"
+		a.Next = "Ask the leader."
+	case s.Cause == CauseNoHost && s.op.State == op.StateStarted:
+		a.Next = "Bring the host back."
+	case s.Cause == CauseWorkerDied && (s.op.Started.Class == op.GuestDestroy || s.op.Started.Class == op.VolumeDelete):
+		a.Next = "Wait until `pgrep -a 'lvremove|zfs|rbd'` on NODE shows no removal, and settle the operation."
+	case s.Cause == CauseNoHistory && !s.hasTask:
+		a.Why = "the call got no answer, NODE has no tasks from that time"
+		if summaryOf(s.Finding) == "" {
+			a.Why = "the call got no answer, and NODE has no tasks from that time"
+		}
+	case s.Cause == CauseNoHistory && s.advised() == op.EffectDone:
+		a.Next = "Check that no person or other job did this. Then settle the operation."
+	case s.Cause == CauseUnclear && s.Succeeded:
+		a.Why = "Proxmox VE reported success"
+		link = ", but "
+		a.Next = "Look in the tasks of NODE for a later restore or another change. If there is one, settle the operation. " +
+			"That leaves the present target alone."
+	case s.Cause == CauseUnclear && !s.hasTask:
+		a.Why = "the call started no task"
+	}
+
+	for _, sentence := range []*string{&a.Why, &a.Outlook, &a.Next} {
+		*sentence = strings.ReplaceAll(*sentence, "NODE", s.node)
+	}
+
+	if shows := s.targetShows(); shows != "" {
+		a.Why += link + shows
+	}
+	return a
+}
+
+// targetShows returns what the looks have shown, in a few words; empty if they have shown nothing.
+func (s *situation) targetShows() string {
+	switch now := summaryOf(s.Finding); {
+	case s.Cause == CauseRunning, s.Cause == CauseBeganLate:
+		return ""
+	case s.Shown.ShowsEffect() && !s.Finding.ShowsEffect():
+		return "an earlier check found that " + summaryOf(s.Shown)
+	case now == "" && s.Cause == CauseUnclear:
+		return "the target's state is unclear"
+	default:
+		return now
+	}
+}
+
+func summaryOf(f host.Finding) string {
+	switch {
+	case f.Summary != "":
+		return f.Summary
+	case f.ShowsDamage():
+		return "the target shows a part of the effect"
+	case f.ShowsEffect():
+		return "the target shows the effect"
+	case f.Evidence.Effect == op.EffectNone:
+		return "the target looks untouched"
+	}
+	return ""
+}
+
+// evidence returns the detail, and the reasons of the last finding that it doesn't quote.
+func (s *situation) evidence() string {
+	isQuoted := func(reason string) bool { return strings.Contains(s.Detail, reason) }
+	reasons := slices.DeleteFunc(slices.Clone(journal.FitLines(s.Finding.Evidence.Reasons)), isQuoted)
+
+	if s.Detail != "" {
+		reasons = slices.Insert(reasons, 0, s.Detail)
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// Lines returns the advice as text, without the evidence. The command has a line of its own, so that people can copy it.
+func (a *Advice) Lines() []string {
+	lines := []string{"Why: " + a.Why + ".", a.Outlook}
+	if a.Next == "" {
+		return append(lines, "You don't need to do anything.")
+	}
+
+	lines = append(lines, "Next: "+a.Next)
+	if a.Command == "" {
+		return lines
+	}
+
+	var others, refused []string
+	for _, o := range a.Answers {
+		if o.Refusal != "" {
+			refused = append(refused, fmt.Sprintf(" Not %q: %s.", o.Effect, o.Refusal))
+		} else if !o.Advised {
+			others = append(others, string(o.Effect))
+		}
+	}
+	return append(lines, "  "+a.Command, "Also possible: "+strings.Join(others, ", ")+"."+strings.Join(refused, ""))
+}
+
+// SettledText says who has settled an op, and with which answer.
+func SettledText(r *op.Resolved, effect op.Effect) string {
+	var people []string
+	for _, signer := range r.Signers {
+		if !slices.Contains(people, signer.Person) {
+			people = append(people, signer.Person)
+		}
+	}
+	return `already settled as "` + string(effect) + `" by ` + strings.Join(people, " and ")
+}
