@@ -42,7 +42,11 @@ function timing(events) {
   const end = events.find(e => e.type === 'OpSucceeded' || e.type === 'OpFailed');
   if (!start) return 'duration unknown';
   if (!end) return ['began ', time(start.at)];
-  return `took ${durationText(Date.parse(end.at) - Date.parse(start.at))}`;
+
+  const took = `took ${durationText(Date.parse(end.at) - Date.parse(start.at))}`;
+  const epoch = end.data?.epoch ?? 0; // a standby's void has none
+  const recovered = epoch > 0 && (epoch > (start.data?.epoch ?? epoch) || end.data?.agent !== start.data?.agent);
+  return recovered ? `${took}, and was finished after a restart or takeover` : took;
 }
 
 /**

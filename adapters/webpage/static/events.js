@@ -7,7 +7,7 @@ import { element } from './element.js';
  * @property {number} revision
  * @property {string} type
  * @property {string} at
- * @property {{attempt?: number, effect?: string}} [data] missing if the event is unreadable
+ * @property {{attempt?: number, agent?: string, epoch?: number, effect?: string}} [data] missing if the event is unreadable
  */
 
 /**

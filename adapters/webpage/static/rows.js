@@ -1,5 +1,6 @@
 // Rows of the lists: a sign, what it is about, and how it stands.
 
+import { whyInFlight } from './advice.js';
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time } from './time.js';
@@ -94,20 +95,16 @@ export const unknownRow = o => row({
   sign: 'unknown',
   title: named(questionText(o), o),
   about: o.corrupt ? fullStop(o.corrupt) : [
-    unknownText(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
+    whyInFlight(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
   ],
   state: o.corrupt ? 'Record unreadable' : 'Outcome unknown',
   small: o.resolutions?.length > 0 ? `${o.resolutions[0].signed_by.length} of ${o.resolutions[0].needed} signed` : time(o.since),
 });
 
-// unknownText explains in a sentence why the outcome is unknown.
-export const unknownText = o => o.state === 'launching' ? 'Proxmox VE never answered the call.'
-  : 'Proxmox VE accepted the call, but the result is unknown.';
-
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({
   key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(newsText(o), o),
-  about: `Waiting for ${plain(o.waits_for)}.`,
+  about: whyInFlight(o),
   small: ['Since ', time(o.since, 'clock')],
 });
 

@@ -53,7 +53,7 @@ const tellers = {
     }
     : {
       text: `${failures[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
-      exact: e.log_tail?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
+      exact: (e.resolution ? e.evidence?.reasons : e.log_tail)?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
   OpVoided: (e, { kept }) =>
     [{ text: isCaller(e.voided_by)

@@ -1,5 +1,6 @@
 // The start page: what needs the reader, what is running, and what ended last.
 
+import { needsPeople } from '../advice.js';
 import { textOf } from '../api.js';
 import { element, icon, renew } from '../element.js';
 import { factList, sized, stateText } from '../facts.js';
@@ -48,7 +49,7 @@ export async function show(place, _params, context) {
     const yours = requests.filter(r => lacksApproval(r) && !r.status?.blocked && r.may_sign.includes(me))
       .sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
     const others = requests.filter(r => !yours.includes(r) && (lacksApproval(r) || !r.set_aside)); // the recycle bin shows the rest
-    const unsettled = recovery.ops.filter(o => o.indeterminate || o.corrupt);
+    const unsettled = recovery.ops.filter(needsPeople);
     const running = recovery.ops.filter(o => !unsettled.includes(o));
     const fresh = requests.length + recovery.ops.length + ended.ops.length === 0;
     const rows = { yours: requestRows(yours, me), others: requestRows(others, me) };
@@ -78,7 +79,8 @@ export async function show(place, _params, context) {
         section('Destroyed outside writ', outside.slice(0, lately).map(outsideRow),
           outside.length > lately && element('p', { class: 'more' }, element('a', { href: '#/ops' }, `${outside.length - lately} more`))),
         fresh && steps(session),
-        section('Needs your approval', [...unsettled.map(unknownRow), ...rows.yours]),
+        section('Unknown outcomes', unsettled.map(unknownRow)),
+        section('Needs your approval', rows.yours),
         section('Running', running.map(runningRow)),
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
         next && element('p', { key: 'next' },

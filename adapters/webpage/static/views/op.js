@@ -1,5 +1,6 @@
 // One operation: what became of it, how that came about, and how to check it.
 
+import { needsPeople, nextStep, optionOf, whyInFlight } from '../advice.js';
 import { element, icon, renew } from '../element.js';
 import { storyByAttempt } from '../attempts.js';
 import { eventList } from '../events.js';
@@ -8,7 +9,6 @@ import { backupFact, backupOf, factList, openInHost } from '../facts.js';
 import { opFacts } from '../opfacts.js';
 import { decodeObstacle, differenceOf } from '../phrases.js';
 import { repeatNote } from '../repeat.js';
-import { unknownText } from '../rows.js';
 import { taskLog } from '../tasklog.js';
 import { withReadersTimes } from '../time.js';
 import { storyOfRequest } from '../story.js';
@@ -79,7 +79,7 @@ export async function show(place, [nonce], context) {
         element('header', { class: 'head' }, element('h1', {}, named(headline, op)),
           lead && element('p', { class: 'lead' }, lead)),
         opFacts(answer, request),
-        waiting && (waiting.indeterminate || waiting.corrupt) && unknown(waiting, nonce),
+        waiting && (waiting.indeterminate || needsPeople(waiting)) && unknown(waiting, nonce),
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
         repeat(answer.status, started?.submitted_by),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
@@ -110,16 +110,16 @@ export async function show(place, [nonce], context) {
 const isGone = op => op.class === 'guest-destroy' && op.state === 'succeeded';
 
 function leadOf(op, waiting, request) {
-  if (waiting?.indeterminate) return unknownText(waiting);
+  if (waiting && !waiting.corrupt && (waiting.indeterminate || needsPeople(waiting))) return whyInFlight(waiting);
   return named(whyText(op, request?.name), request) || (!op.reason && op.state !== 'voided' && capital(plain(op.detail ?? '')));
 }
 
 const unknown = (item, nonce) => element('section', { class: 'note look', key: 'unknown' }, icon('unknown'),
   element('div', {}, element('h2', {}, item.corrupt ? 'Its record is unreadable' : 'The outcome is unknown'),
-    element('p', {},
-      item.corrupt ? fullStop(item.corrupt) : [
-        'writ can’t find out what happened. ', element('a', { href: `#/settle/${nonce}` }, 'Look, and settle it'),
-      ])));
+    nextStep(item),
+    item.corrupt && element('p', { key: 'corrupt' }, fullStop(item.corrupt)),
+    !item.corrupt && !optionOf(item, 'unknown').refusal &&
+      element('p', { key: 'settle' }, element('a', { href: `#/settle/${nonce}` }, 'Look, and settle it'))));
 
 const fields = { ctime: 'Created', volumes: 'Disks', 'snapshot.time': 'Snapshot made', macs: 'MAC addresses',
   smbios_uuid: 'SMBIOS UUID', writ_id: 'writ ID',

@@ -1,9 +1,10 @@
 // Settles an operation whose outcome is unknown: people look, say what became of it, and sign that.
 // The service keeps the first signatures. #/settle/NONCE/RESOLUTION is a link from a released version, which holds them.
 
+import { nextStep, optionOf, whyInFlight } from '../advice.js';
 import { textOf } from '../api.js';
-import { element, icon, renew } from '../element.js';
-import { describe, inHost } from '../facts.js';
+import { element, renew } from '../element.js';
+import { inHost } from '../facts.js';
 import { base64, bytesOf, fromBase64, hex, sha256 } from '../order/bytes.js';
 import { payloadOf, readResolution, resolutions } from '../order/document.js';
 import { tidyReason } from '../order/text.js';
@@ -11,9 +12,8 @@ import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { claimWords } from '../order/words.js';
 import { pause } from '../live.js';
-import { unknownText } from '../rows.js';
 import { time, instantText } from '../time.js';
-import { capital, fullStop, listText, named, plain, questionText, targetText } from '../words.js';
+import { fullStop, listText, named, plain, questionText, targetText } from '../words.js';
 
 // What people can say, with the short form for the button.
 const claims = {
@@ -31,16 +31,13 @@ export async function show(place, [nonce, handedOn], context) {
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, gone: false };
   if (handedOn) state.draft = await draftOf(envelopeOf(handedOn), nonce);
-  let item, policy, roles, sent, guest;
+  let item, policy, roles;
 
   await context.follow(async () => {
     const [recovery, rules] = await Promise.all([get('/v1/recovery'), get('/v1/policy')]);
     item = recovery.ops.find(o => o.nonce === nonce);
     policy = rules;
     roles = policy.roles.filter(r => r.resolves);
-    if (item && !item.corrupt && sent?.attempt !== item.attempt) {
-      sent = (await get(`/v1/ops/${nonce}`)).events.findLast(e => e.type === 'OpLaunching')?.data;
-    }
     if (!state.busy && !handedOn && !state.own) {
       // Add new signatures to what the reader sees. Don't replace it with another resolution: they may be about to sign.
       const open = (item?.resolutions ?? []).map(r => JSON.parse(atob(r.envelope)));
@@ -49,26 +46,22 @@ export async function show(place, [nonce, handedOn], context) {
       if (signed) state.draft = await draftOf(signed, nonce);
     }
     draw();
-    askHost();
     return item !== undefined; // recovery keeps looking
   });
 
-  // askHost adds what Proxmox VE shows now. The page doesn't wait for it.
-  async function askHost() {
-    if (!item?.target?.guest) return;
-    guest = await describe(get, item.target.guest.vmid);
-    if (!context.signal.aborted) draw();
+  // advice shows the next step, and where to look in Proxmox VE.
+  function advice() {
+    const { guest, node } = item.target;
+    return element('section', { key: 'advice' }, element('h2', {}, 'What to do'), nextStep(item),
+      session.proxmox_url && node && element('p', { class: 'links', key: 'host' },
+        guest && inHost(session, `${guest.type}/${guest.vmid}`, {}, 'Open the guest in Proxmox VE'),
+        inHost(session, `node/${node}:=tasks`, {}, `Open the tasks of ${node}`)));
   }
 
-  // known lists what writ has found out.
-  function known() {
-    const lines = [
-      guest && sent && element('b', {}, named(presenceText(guest, sent.observed), guest)),
-      sent && ['It began to send the call to ', sent.node, ' ', time(sent.at, 'within'), ', and won’t repeat it.'],
-      ...new Set(item.detail?.split('; ').map(fullStop)),
-    ].filter(Boolean);
-    return lines.length > 0 && element('section', { key: 'known' }, element('h2', {}, 'What writ knows'),
-      element('ul', { class: 'plain' }, lines.map(l => element('li', {}, l))));
+  function evidence() {
+    const lines = [item.detail, item.upid && `Its task is ${item.upid}`, ...item.advice ? [] : item.look].filter(Boolean);
+    return lines.length > 0 && element('details', { key: 'evidence' }, element('summary', {}, 'The evidence'),
+      lines.map(line => element('p', {}, fullStop(line))));
   }
 
   function draw() {
@@ -85,15 +78,8 @@ export async function show(place, [nonce, handedOn], context) {
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)),
-          element('p', { class: 'lead' }, item.corrupt ? 'Its record is unreadable.' : unknownText(item))),
-        !state.draft && known(),
-        sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself'),
-          element('ol', { class: 'list checks' },
-            checksOf(item, sent).map(([title, about, page], i) =>
-              element('li', { class: 'quiet', key: title }, element('span', { class: 'mark' }, i + 1),
-                element('div', {}, inHost(session, page, { class: 'what' }, title) || element('b', { class: 'what' }, title),
-                  element('p', {}, about)),
-                session.proxmox_url && element('div', { class: 'end' }, icon('out')))))),
+          element('p', { class: 'lead' }, whyInFlight(item))),
+        !state.draft && advice(),
         state.draft
           ? [
             frame(state.draft),
@@ -102,9 +88,8 @@ export async function show(place, [nonce, handedOn], context) {
                 isStale(state.draft) ? 'Look again' : 'I saw something else')),
           ]
           : choices(),
-        state.draft && known(), // what people are about to sign comes first
-        element('details', { key: 'more', open: !sent }, element('summary', {}, 'More to check'),
-          element('ul', { class: 'plain' }, item.look.map(l => element('li', {}, fullStop(l)))))),
+        state.draft && advice(), // what people are about to sign comes first
+        evidence()),
       element('aside', { class: state.draft && 'beside', key: 'aside' },
         element('section', {}, element('h2', {}, 'Waiting for this'),
           element('p', {}, `writ holds back every other operation on ${targetText(item)} until this is settled.`)),
@@ -123,37 +108,51 @@ export async function show(place, [nonce, handedOn], context) {
         item.corrupt ? `It can’t be settled, because its record is unreadable: ${plain(item.corrupt)}`
           : 'Nothing was sent to Proxmox VE yet. It ends on its own, and there is nothing to settle.');
     }
+    const { refusal } = optionOf(item, 'unknown');
+    if (refusal) return element('p', { key: 'no' }, `It can’t be settled now: ${refusal}.`);
     if (roles.length === 0) return element('p', { key: 'no' }, 'The policy has no role that settles operations (resolve: true).');
     const others = [...new Set(policy.keys.map(k => k.person))].filter(p => p !== me);
+    const held = roles.filter(r => r.holders.includes(me));
+    const offered = held.length > 0 ? held : roles;
+    const asksRequester = local || offered.some(r => !r.requester_counts);
     const option = name => element('option', { value: name }, name);
-    return element('form', { key: 'claim', onsubmit: event => { event.preventDefault(); claim(new FormData(event.target)); } },
+    return element('form', { key: 'claim', onsubmit: event => { event.preventDefault(); claim(new FormData(event.target), offered); } },
       element('fieldset', {}, element('legend', {}, 'What did you see?'),
-        Object.entries(claims).map(([effect, [, text]]) =>
-          element('label', { class: 'choice', key: effect },
-            element('input', {
-              type: 'radio', name: 'effect', value: effect, required: true, checked: state.before?.effect === effect,
-            }),
-            ` ${text}`))),
+        Object.keys(claims).map(choice)),
       element('label', {}, 'How do you know?',
         element('input', { name: 'why', value: state.before?.reason, required: true, maxlength: 1024, autocomplete: 'off' }),
         element('span', { class: 'hint' }, 'One line, for the next person and for the record')),
-      element('label', {}, 'Who asked you to settle it?',
+      asksRequester && element('label', {}, 'Who asked you to settle it?',
         element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'), others.map(option),
           !local && option(me)),
         element('span', { class: 'hint' }, 'Their own signature counts only if the role says so')),
-      roles.length > 1 && element('label', {}, 'Sign as', element('select', { name: 'role' }, roles.map(r => option(r.name)))),
+      offered.length > 1 && element('label', {}, 'Sign as', element('select', { name: 'role' }, offered.map(r => option(r.name)))),
       element('p', {}, element('button', { class: 'first' }, 'Read what you would sign')), element('p', { role: 'status' }, state.said));
   }
 
+  // choice offers an answer, or says why it isn't possible.
+  function choice(effect) {
+    const { refusal, warning, advised } = optionOf(item, effect);
+    const hint = refusal ? `Not possible: ${refusal}.`
+      : [advised && 'This fits the evidence best.', warning && `Careful: ${warning}.`].filter(Boolean).join(' ');
+    return element('label', { class: 'choice', key: effect },
+      element('input', {
+        type: 'radio', name: 'effect', value: effect, required: true, disabled: Boolean(refusal),
+        checked: !refusal && state.before?.effect === effect,
+      }),
+      element('span', {}, claims[effect][1], hint && element('span', { class: 'hint' }, hint)));
+  }
+
   // claim writes the resolution. What is shown and signed is then read from its bytes.
-  async function claim(form) {
+  async function claim(form, offered) {
     const effect = form.get('effect'), now = Math.floor(Date.now() / 1000) * 1000;
     const at = ms => new Date(ms).toISOString().replace('.000Z', 'Z');
     try {
       const payload = payloadOf({
         version: 1, nonce, audience: session.audience, attempt: item.attempt, revision: item.revision,
-        verdict: claims[effect][0], effect, role: form.get('role') ?? roles[0].name,
-        requested_by: form.get('asked'), not_before: at(now), expires_at: at(now + validFor * 1000), reason: tidyReason(form.get('why')),
+        verdict: claims[effect][0], effect, role: form.get('role') ?? offered[0].name,
+        requested_by: form.get('asked') ?? me, not_before: at(now), expires_at: at(now + validFor * 1000),
+        reason: tidyReason(form.get('why')),
       });
       state.draft = await draftOf({ payload: base64(payload), payloadType: resolutions.type, signatures: [] }, nonce);
       Object.assign(state, { said: '', own: true });
@@ -161,6 +160,7 @@ export async function show(place, [nonce, handedOn], context) {
       state.said = textOf(err);
     }
     draw();
+    place.querySelector('article.order')?.scrollIntoView(); // on a phone, the form was far below it
   }
 
   function roleOf({ said }) { return policy.roles.find(r => r.name === said.role); }
@@ -174,9 +174,11 @@ export async function show(place, [nonce, handedOn], context) {
 
   function frame(draft) {
     const { said, digest, envelope } = draft, signers = signersOf(envelope, policy), missing = missingFor(draft);
+    const { warning } = optionOf(item, said.effect);
     const field = (name, value, wide) => element('div', { class: wide && 'all' }, element('dt', {}, name), element('dd', {}, value));
     return element('article', { class: 'order', key: 'order' },
       element('header', {}, element('small', {}, 'What you sign'), claims[said.effect][1]),
+      warning && element('div', {}, element('h3', { class: 'lost' }, 'This may be wrong'), element('p', {}, `writ sees that ${warning}.`)),
       element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'),
         element('blockquote', {}, `“${said.reason}”`)),
       element('div', {},
@@ -211,22 +213,24 @@ export async function show(place, [nonce, handedOn], context) {
 
   function decide(draft) {
     const { said, envelope } = draft, role = roleOf(draft), signers = signersOf(envelope, policy), missing = missingFor(draft);
-    const stale = isStale(draft);
+    const stale = isStale(draft), { refusal } = optionOf(item, said.effect);
     const able = (local ? role?.holders ?? [] : [me]).filter(p => !signers.includes(p));
     const { keys, lacks } = passkeysOf(policy, able);
     const why = stale ? 'This no longer counts: the operation, the policy or a key has changed. Look again, and sign what you see.'
+      : refusal ? `This answer isn’t possible: ${refusal}.`
       : able.length === 0 ? '' : !local && !role?.holders.includes(me) ? `You don’t hold the role ${said.role}.` : lacks;
     const button = (text, onclick, first) =>
       element('button', { key: text, class: first && 'first', type: 'button', disabled: Boolean(state.busy), onclick }, text);
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {},
         element('h2', {},
-          missing === 0 ? 'Enough people have signed'
+          refusal ? 'It can’t be settled like this'
+            : missing === 0 ? 'Enough people have signed'
             : signers.includes(me) ? 'You have signed'
             : missing === 1 && signers.length > 0 ? 'The last signature is yours' : 'It needs your signature'),
         element('p', {}, 'Expires ', time(said.expires_at))),
       why && element('p', { key: 'why' }, why),
-      !stale && missing === 0 && button('Settle it now', handIn, true),
+      !stale && !refusal && missing === 0 && button('Settle it now', handIn, true),
       !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect][2]}`, () => vouch(keys), true),
       element('small', { role: 'status', key: 'said' }, state.busy || state.said || 'Your passkey’s prompt won’t show these details.'));
   }
@@ -274,37 +278,6 @@ export async function show(place, [nonce, handedOn], context) {
     state.busy = '';
     draw();
   }
-}
-
-// presenceText says whether the guest that has the number now is the one that writ saw before the request.
-function presenceText({ vmid, name, identity }, before) {
-  const was = before.smbios_uuid || before.writ_id, now = name || 'A guest';
-  if (!identity || !was) return `${now} has the number ${vmid} now.`;
-  return identity.toLowerCase() === was.toLowerCase() ? `${now} is still there, and is the same guest.`
-    : `${now} has the number ${vmid} now, with another identity.`;
-}
-
-// checksOf lists what people look at in Proxmox VE: a question, what it is about, and the page that answers it.
-function checksOf({ class: cls, target, upid }, { node, at, observed }) {
-  const { guest, volume } = target, gone = ['guest-destroy', 'restore-overwrite'].includes(cls), disks = (gone && observed.volumes) || [];
-  const storageOf = id => `storage/${node}/${id.split(':')[0]}`;
-  return [
-    guest && [{ 'guest-destroy': 'Is the guest still there?', 'restore-overwrite': 'Is it still the old guest?' }[cls] ??
-      'How is the guest now?',
-      [`Number ${guest.vmid} on ${node}`, observed.name && named(`, named ${observed.name}`, observed)], `${guest.type}/${guest.vmid}`],
-    disks.length > 0 && [
-      disks.length === 1 ? 'Is its disk still there?' : 'Are its disks still there?',
-      element('code', {}, disks.join(', ')),
-      storageOf(disks[0]),
-    ],
-    !guest && [
-      'Is it still there?',
-      element('code', {}, volume ?? targetText({ class: cls, target })),
-      volume ? storageOf(volume) : `node/${node}`,
-    ],
-    upid ? ['Has the task ended?', 'Read its log', `node/${node}:=tasks`]
-      : ['Did Proxmox VE start a task?', [`Tasks of ${node} since `, time(at, 'within')], `node/${node}:=tasks`],
-  ].filter(Boolean);
 }
 
 // envelopeOf reads the resolution in a link.

@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"slices"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -31,22 +32,24 @@ func (w *four) twoSettle(address string) {
 	alice.asksWhy(109, "it has a day")
 	bob.goes("#/")
 	bob.sees("Was web-108 destroyed?", "Destroy web-109")
-	titles := get[[]string](bob, `[...document.querySelector('main section .list').querySelectorAll('.what')].map(e => e.innerText)`)
-	if titles[0] != "Was web-108 destroyed?" || titles[len(titles)-1] != "Destroy web-109" {
-		t.Errorf("the most urgent does not come first, or the least urgent last: %q", titles)
+	titles := get[[]string](bob, `[...document.querySelectorAll('main .list .what')].map(e => e.innerText)`)
+	if titles[0] != "Was web-108 destroyed?" || !slices.Contains(titles[1:], "Destroy web-109") {
+		t.Errorf("the most urgent does not come first: %q", titles)
 	}
 	bob.open("/" + strings.Replace(address, "request", "settle", 1))
-	bob.sees("destroyed?", "What writ knows", "It began to send the call to pve1",
-		"Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
-	if first := get[string](bob, `document.querySelector('main section h2').innerText`); first != "What writ knows" {
-		t.Errorf("the page leads with %q", first)
+	bob.sees("destroyed?", "The call got no answer", "systemctl restart pvedaemon", "Not possible: the guest is still there")
+	if offered := get[string](bob, `[...document.querySelectorAll('[name=effect]:enabled')].map(e => e.value).join(' ')`); offered != "partial unknown" {
+		t.Errorf("the page offers %q", offered)
 	}
+	bob.isOnAPhone()
 	bob.looks("claims")
 	bob.clicks("No one can tell any more")
 	bob.fills("How do you know?", "INC-7: the node burned down")
-	bob.fills("Who asked you", "carol")
 	bob.clicks("Read what you would sign")
 	bob.sees("What you sign", "No one can tell any more", "This writ never runs again", "INC-7: the node burned down")
+	if top := get[float64](bob, `document.querySelector('.order').getBoundingClientRect().top`); top < -1 || top > 400 {
+		t.Errorf("on a phone, the box to sign begins at %.0f px", top)
+	}
 	bob.looks("settle")
 	bob.clicks("Sign: no one can tell")
 	bob.sees("Your signature is on record. carol can sign next.")
@@ -63,12 +66,23 @@ func (w *four) twoSettle(address string) {
 		return real(path, options)`)
 	carol.goes("#/sign-in/once-more")
 	carol.clicks("Sign in")
-	carol.sees("Needs your approval", "Outcome unknown", "bob looked and signed", "1 of 2 signed")
+	carol.sees("Unknown outcomes", "Outcome unknown", "bob looked and signed", "1 of 2 signed")
 	carol.clicks("Was web-108 destroyed?")
 	carol.sees("What bob saw", "INC-7: the node burned down", "The last signature it needs")
 	carol.isOnAPhone()
-	carol.seesAtOnce("h1, .checks li, .order header, .order blockquote")
+	carol.seesAtOnce("h1, .order header, .order blockquote")
 	carol.looks("second")
+
+	// An answer that the evidence has ruled out since can't be signed.
+	carol.meets(`const answer = await real(path, options)
+		if (path !== '/v1/recovery') return answer
+		const recovery = await answer.json()
+		recovery.ops[0].advice.answers.forEach(a => a.refusal = 'it is still running')
+		return new Response(JSON.stringify(recovery))`)
+	alice.asksWhy(105, "each change of the record has the page look again")
+	carol.sees("This answer isn’t possible")
+	carol.seesNo("Sign: no one can tell")
+
 	// Another resolution that is signed meanwhile does not replace what she is reading.
 	carol.meets(`const answer = await real(path, options)
 		if (path !== '/v1/recovery') return answer
