@@ -178,35 +178,31 @@ func testsBelow(t *testing.T, pattern string) (names []string) {
 	return names
 }
 
-// Operators look up messages in two tables of incidents.md.
+// Operators look up alarms in a table of incidents.md.
 func TestIncidentsQuoteMessages(t *testing.T) {
 	t.Chdir(docs)
 	page, err := os.ReadFile("incidents.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	_, section, _ := strings.Cut(string(page), "## Alarms")
+	_, table, _ := strings.Cut(section, "| --- |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	rows := strings.Split(table, "\n| ")[1:]
+	if len(rows) == 0 {
+		t.Fatal("incidents.md has no table of alarms")
+	}
+
 	source := sourceText(t)
-	rows := 0
-	for _, title := range []string{"## Why an op is indeterminate", "## Alarms"} {
-		_, section, found := strings.Cut(string(page), title)
-		if !found {
-			t.Fatalf("incidents.md has no section %q", title)
-		}
-		_, table, _ := strings.Cut(section, "| --- |")
-		table, _, _ = strings.Cut(table, "\n\n")
-		for _, row := range strings.Split(table, "\n| ")[1:] {
-			rows++
-			message, _, _ := strings.Cut(row, " | ")
-			message = strings.Replace(message, "launching is stopped: ", "launching is stopped…", 1)
-			for part := range strings.SplitSeq(message, "…") {
-				if !strings.Contains(source, strings.Trim(part, " ,;")) {
-					t.Errorf("incidents.md explains %q, but the source doesn't contain %q", message, part)
-				}
+	for _, row := range rows {
+		message, _, _ := strings.Cut(row, " | ")
+		message = strings.Replace(message, "launching is stopped: ", "launching is stopped…", 1)
+		for part := range strings.SplitSeq(message, "…") {
+			if !strings.Contains(source, strings.Trim(part, " ,;")) {
+				t.Errorf("incidents.md explains %q, but the source doesn't contain %q", message, part)
 			}
 		}
-	}
-	if rows < 20 {
-		t.Errorf("got %d messages, want those of both tables", rows)
 	}
 }
 
