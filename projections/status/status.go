@@ -76,7 +76,7 @@ type Op struct {
 	Last    op.State
 	OpID    string // of the newest attempt
 	Attempt int    // the number of attempts
-	// Began is when the first event happened, Since when the op entered its state, both
+	// Began is when the first event happened, Since when the newest did, both
 	// as recorded in the events. If the first event can't be decoded, Began is when the
 	// store recorded it, and Since is zero.
 	Began, Since time.Time

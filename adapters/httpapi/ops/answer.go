@@ -23,7 +23,7 @@ type Answer struct {
 	Detail     string    `json:"detail" doc:"What happened, for people."`
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes of the target that remain, outside any configuration. The operation does not run again. After a restore, they may hold data that the backup lacks."`
 	Warnings   []string  `json:"warnings,omitempty" nullable:"false" doc:"Warnings about the writ under the current policy, for people. They don't stop the operation."`
-	Since      time.Time `json:"since" doc:"When the operation entered its state."`
+	Since      time.Time `json:"since" doc:"The time of the operation's newest event."`
 }
 
 // stateName returns the API's name for a state. Both failure states are called failed; the effect distinguishes them.

@@ -49,7 +49,7 @@ type SpentNonce struct {
 	State   string    `json:"state" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
 	OpID    string    `json:"op_id,omitempty" doc:"The newest attempt."`
 	Attempt int       `json:"attempt" doc:"The number of attempts."`
-	Since   time.Time `json:"since,omitzero" doc:"When the op entered that state."`
+	Since   time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
 	Corrupt string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 
 	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`

@@ -30,7 +30,7 @@ type Op struct {
 	Spent       bool      `json:"spent" doc:"The nonce can't run again."`
 	OpID        string    `json:"op_id,omitempty" doc:"The newest attempt."`
 	Attempt     int       `json:"attempt" doc:"The number of attempts."`
-	Since       time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
+	Since       time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
 	Class       string    `json:"class,omitempty"`
 	Title       string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Target      *Target   `json:"target,omitempty"`
@@ -75,7 +75,7 @@ type Applied struct {
 	Spent      bool      `json:"spent" doc:"The nonce can never run again: applied, voided, or failed with an effect."`
 	State      string    `json:"state" enum:"absent,started,launching,task-running,succeeded,failed,voided"`
 	OpID       string    `json:"op_id,omitempty"`
-	Since      time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
+	Since      time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
 	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
 
 	PayloadSHA256 string `json:"payload_sha256,omitempty" doc:"The digest of the document that this answer is about. Another document can have the same nonce, so compare it with yours. Omitted if none is on record."`

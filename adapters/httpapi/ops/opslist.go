@@ -95,7 +95,7 @@ type OpItem struct {
 	Attempt       int       `json:"attempt" doc:"The number of attempts."`
 	Began         time.Time `json:"began" doc:"The time in the first event. If that event is unreadable, the time when it was stored."`
 	Retried       time.Time `json:"retried,omitzero" doc:"When a later attempt began that has ended with an effect, or may have."`
-	Since         time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
+	Since         time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
 	Outcome       string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
 	Class         string    `json:"class,omitempty"`
 	Title         string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`

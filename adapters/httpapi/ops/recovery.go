@@ -67,7 +67,7 @@ type RecoveryItem struct {
 	Attempt  int       `json:"attempt" doc:"The attempt that is in flight. A resolution must name it."`
 	Revision *uint64   `json:"revision,omitempty" doc:"The revision of the operation's newest event. A resolution must name it, and becomes invalid when another event follows. Omitted if the stream is corrupt."`
 	State    string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's recorded state. If corrupt is set, this is the last readable state."`
-	Since    time.Time `json:"since" doc:"When the operation entered its state."`
+	Since    time.Time `json:"since" doc:"The time of the operation's newest event."`
 	UPID     string    `json:"upid,omitempty" doc:"The host's task, if known."`
 
 	Advice    *job.Advice `json:"advice,omitempty" doc:"Why the operation is here, whether it ends without people, the next step, and the possible answers. Omitted in answers about the past."`

@@ -45,7 +45,7 @@ type Settled struct {
 	Effect     string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the attempt did to the host, according to the signers."`
 	Spent      bool      `json:"spent" doc:"The nonce can never run again. If false, the same writ may be submitted again while it is valid."`
 	Detail     string    `json:"detail" doc:"What is on record, for people."`
-	Since      time.Time `json:"since" doc:"When the operation entered its state."`
+	Since      time.Time `json:"since" doc:"The time of the operation's newest event."`
 
 	MayHaveRun bool `json:"may_have_run,omitzero" doc:"The order may have run after the backup from which the ledger was restored."`
 }
