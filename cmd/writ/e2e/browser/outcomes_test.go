@@ -138,7 +138,7 @@ func TestEveryViewRecoversFromAnOutage(t *testing.T) {
 		"#/": "Nothing needs you", "#/ops": "One operation in 30 days", "#/op/" + nonce: "web-3 was destroyed",
 		request: "Destroy cache-2?", "#/request/" + nonce: "web-3 was destroyed",
 		"#/guest/106": "cache-2", "#/ask/qemu/106": "What this would do",
-		"#/settle/" + nonce: "There is nothing to settle", "#/you": "Your keys", "#/record": "Is it sound?",
+		"#/settle/" + nonce: "There is nothing to settle", "#/you": "Your keys", "#/record": "Is the record sound?",
 		"#/bin": "The recycle bin is empty", strings.Replace(request, "request", "together", 1): "Approve one request together?",
 	}
 	recovers := func(address string) {
