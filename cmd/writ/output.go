@@ -16,9 +16,10 @@ import (
 
 // An output is a command's standard output. It remembers a failed write, because most commands don't check theirs.
 type output struct {
-	to   io.Writer
-	cmd  *cobra.Command
-	lost atomic.Pointer[lostOutput] // an overdue command may still be writing
+	to      io.Writer
+	cmd     *cobra.Command
+	console *console.Console
+	lost    atomic.Pointer[lostOutput] // an overdue command may still be writing
 }
 
 type lostOutput struct {
@@ -28,7 +29,7 @@ type lostOutput struct {
 
 // watchOutput puts an output in front of the console's. Terminals stay as they are, because commands ask them for their width.
 func watchOutput(c *console.Console, root *cobra.Command, args []string) *output {
-	o := &output{to: c.Out, cmd: root}
+	o := &output{to: c.Out, cmd: root, console: c}
 	if cmd, _, err := root.Find(args); err == nil {
 		o.cmd = cmd
 	}
@@ -43,6 +44,12 @@ func (o *output) Write(p []byte) (int, error) {
 	n, err := o.to.Write(p)
 	if err == nil || len(p) == 0 {
 		return n, err
+	}
+
+	if o.console.ShowsSecret { // even a closed pipe counts
+		err = fmt.Errorf("%w. The new secret can't be shown again, so create another one", err)
+		o.lost.Store(&lostOutput{err, true})
+		return len(p), nil // report fails the command
 	}
 
 	isFatal := needsOutput(o.cmd)

@@ -73,3 +73,21 @@ func TestEveryCommandReadsOrChanges(t *testing.T) {
 	}
 	check(newRootCmd(&console.Console{Now: time.Now}))
 }
+
+func TestLostSecretFailsItsCommand(t *testing.T) {
+	for flags, want := range map[string]int{"--scope read": 1, "--scope read --json": 1, "--web": 1, "--scope read --out": 0} {
+		for _, lost := range []error{syscall.ENOSPC, syscall.EPIPE} {
+			_, config := tokensConfig(t)
+			args := append([]string{"token", "create", "ci", "--config", config}, strings.Fields(flags)...)
+			if strings.HasSuffix(flags, "--out") {
+				args = append(args, filepath.Join(t.TempDir(), "token"))
+			}
+
+			var said strings.Builder
+			code := run(t.Context(), args, strings.NewReader(""), unwritable{lost}, &said)
+			if code != want || strings.Contains(said.String(), "new secret") != (want == 1) {
+				t.Errorf("%s after %v: got %d and %q, want %d", flags, lost, code, &said, want)
+			}
+		}
+	}
+}

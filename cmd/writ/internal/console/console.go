@@ -27,6 +27,8 @@ type Console struct {
 	JSON     bool // --json: Out only gets JSON, one object per line
 	// Moment describes an answer about the past. Show adds it to the JSON object, unless it is nil.
 	Moment any
+	// ShowsSecret is set before a command prints a new secret that it can't show again. If that output is lost, the command fails.
+	ShowsSecret bool
 }
 
 // A UsageError is a mistake on the command line.

@@ -142,6 +142,7 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	}
 
 	// This is the only chance to show the token, so show it even after an error.
+	a.ShowsSecret = v.Token != ""
 	return errors.Join(a.Show(v, func(w io.Writer) { gatewayClientText(w, v) }), err)
 }
 

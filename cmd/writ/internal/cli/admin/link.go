@@ -49,6 +49,7 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	}
 	if f.out == "" {
 		v.Link = link
+		a.ShowsSecret = true
 	}
 	return a.Show(v, func(w io.Writer) { linkText(w, v) })
 }

@@ -179,6 +179,7 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	v.File = f.out
 	if f.out == "" {
 		v.Token = secret
+		a.ShowsSecret = true
 	}
 	return a.Show(v, func(w io.Writer) { createdText(w, v) })
 }

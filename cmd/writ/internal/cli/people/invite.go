@@ -172,6 +172,8 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		}
 		a.Say("Voided the standing order for clicks.")
 	}
+
+	a.ShowsSecret = r.Link != ""
 	return a.Show(r, func(w io.Writer) { r.text(w, f, second, owner) })
 }
 
