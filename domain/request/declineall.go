@@ -29,6 +29,23 @@ type sweep struct {
 	unlisted error   // why orders that can run again may be left
 }
 
+// initTerm loads the open requests. After a start without views, it waits for their view: if the keep gave up just before that is
+// built, the next approval would run the request.
+func (s *sweep) initTerm(ctx context.Context, epoch uint64) {
+	brief, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+
+	s.failed = s.desk.initTerm(brief, epoch)
+	if s.failed == nil || s.desk.cfg.AwaitRequests == nil {
+		return
+	}
+
+	s.declineOpen(ctx) // the ops in flight don't wait for that view
+	if s.desk.cfg.AwaitRequests(brief) == nil {
+		s.failed = s.desk.initTerm(brief, epoch)
+	}
+}
+
 func (s *sweep) run(ctx context.Context) {
 	s.declineOpen(ctx)
 	if s.waits || s.desk.cfg.Attempted == nil {

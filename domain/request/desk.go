@@ -57,6 +57,8 @@ type Config struct {
 	// ReadMarks is Host.ReadGuest for the comparison after a restore. It leaves out the marks of other installations. It is optional.
 	ReadMarks func(ctx context.Context, target op.Target) (op.Observed, error)
 	Requests  Lister
+	// AwaitRequests waits until the view behind Requests is built. Optional: without it, a keep fails during that build.
+	AwaitRequests func(ctx context.Context) error
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// OpsIn lists the ops on a guest that began since a time, and are in a state. It may lag behind the ledger.

@@ -47,7 +47,7 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	s := sweep{desk: d, by: by, vmid: guest.VMID, reason: reason}
 	g, err := d.keeper.Load(ctx, bin.GuestStream(guest.VMID))
 	if err == nil && !g.State.Active() {
-		s.failed = d.initTermBriefly(ctx, epoch) // after an upgrade, the stream may lack the guest's request
+		s.initTerm(ctx, epoch) // after an upgrade, the stream may lack the guest's request
 		g, err = d.keeper.Load(ctx, g.Stream)
 	}
 	if err != nil {

@@ -383,6 +383,30 @@ func TestKeepCancelsOpenRequestWhileStatusIsBuilt(t *testing.T) {
 	})
 }
 
+func TestKeepWaitsTenSecondsForTheOpenRequests(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for build, declines := range map[time.Duration]bool{8 * time.Second: true, time.Minute: false} {
+		bubbletest.Run(t, func(t *testing.T) {
+			w := servicetest.NewWorld(t)
+			alice := request.Caller{Name: "alice"}
+			r, err := w.Service.Desk.Make(t.Context(), alice, sitetest.Destroy105())
+			sitetest.NoError(t, err)
+			defer time.AfterFunc(build, restartWithout(w, "requests", nil)).Stop()
+
+			began := time.Now()
+			_, err = w.Service.Desk.Keep(t.Context(), alice, op.Guest{Type: op.QEMU, VMID: 105}, "in use")
+			namesView := strings.Contains(fmt.Sprint(err), `"requests"`)
+			if took := time.Since(began); took > 11*time.Second || (err == nil) != declines || namesView == declines {
+				t.Errorf("with a build of %s, the keep returns %v after %s", build, err, took)
+			}
+
+			if s, err := w.Service.Desk.Status(t.Context(), alice, r.Nonce); (s.Outcome == request.OutcomeDeclined) != declines {
+				t.Errorf("with a build of %s, the request is %s, %v", build, s.Word(), err)
+			}
+		})
+	}
+}
+
 func TestApprovalOnlyWaitsForTheViewThatAKeepNeeds(t *testing.T) {
 	for view, waits := range map[string]bool{"requests": true, "status": false} {
 		bubbletest.Run(t, func(t *testing.T) {

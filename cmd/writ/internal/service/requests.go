@@ -46,6 +46,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks, Rollbacks: s.rollbacks,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.promptEngine(), Host: s.Host,
 		Requests: requests.New(s.views.of(requests.View{}), s.Store), OnGuest: ops.OnGuest, Detacher: s.Host,
+		AwaitRequests: s.views.of(requests.View{}).WaitCaughtUp,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.views.of(guests.View{}), s.Store).Streams(ctx, clock.System{}.Now())
 		},
