@@ -66,23 +66,51 @@ func (d *Desk) decidersOf(ctx context.Context, a ClientOp, orders []History) (_ 
 		return withUndo, true, nil
 	}
 
-	own, err := d.ownGuest(ctx, a.Client, a.Own)
+	naming, err := d.ordersNamingTarget(ctx, a, withUndo, now)
 	if err != nil {
 		return nil, false, err
 	}
-	facts, err := d.cfg.Host.Facts(ctx, a.Intent.Target)
-	if err != nil {
-		return nil, false, unavailable("the target can't be read: %v; nothing was done", err)
-	}
-
-	doc := signedop.Document{Class: a.Intent.Class, Target: a.Intent.Target, Expect: signedop.ExpectSeen(a.Intent, a.Seen, false)}
-	for _, undo := range ordersNamingGuest(withUndo, doc, own, facts, now) {
+	for _, undo := range naming {
 		atOnce = slices.DeleteFunc(atOnce, func(h History) bool { return !h.Made.At.After(undo.endsAt()) })
 	}
 	if len(atOnce) == 0 {
 		return withUndo, true, nil
 	}
 	return atOnce, false, nil
+}
+
+// OrderToRenew returns the order with undo whose renewal can lift the keep that bars an op; empty if none is known.
+func (d *Desk) OrderToRenew(ctx context.Context, a ClientOp) op.Nonce {
+	orders, _ := d.histories(ctx, a.Client)
+	orders = slices.DeleteFunc(orders, func(h History) bool {
+		return !h.hasUndo() || h.Voided != nil || !slices.Contains(h.Order.Unverified().Classes, a.Intent.Class)
+	})
+	if len(orders) == 0 {
+		return ""
+	}
+
+	orders, _ = d.ordersNamingTarget(ctx, a, orders, d.cfg.Clock.Now())
+	for _, h := range orders {
+		if s, err := d.Get(ctx, h.Made.Order); err == nil && s.RenewedBy == "" {
+			return h.Made.Order
+		}
+	}
+	return ""
+}
+
+// ordersNamingTarget is ordersNamingGuest for an op that has no document yet.
+func (d *Desk) ordersNamingTarget(ctx context.Context, a ClientOp, orders []History, now time.Time) ([]History, error) {
+	own, err := d.ownGuest(ctx, a.Client, a.Own)
+	if err != nil {
+		return nil, err
+	}
+	facts, err := d.cfg.Host.Facts(ctx, a.Intent.Target)
+	if err != nil {
+		return nil, unavailable("the target can't be read: %v; nothing was done", err)
+	}
+
+	doc := signedop.Document{Class: a.Intent.Class, Target: a.Intent.Target, Expect: signedop.ExpectSeen(a.Intent, a.Seen, false)}
+	return ordersNamingGuest(orders, doc, own, facts, now), nil
 }
 
 // ordersNamingGuest returns the orders with undo that have begun, and whose terms name a document's guest.

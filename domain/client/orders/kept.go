@@ -3,6 +3,7 @@ package orders
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -178,14 +179,29 @@ func whyKept(k *bin.Keep) op.Obstacle {
 // maxKeepReason leaves room in a request's reason for how to lift the keep.
 const maxKeepReason = 80
 
-// whyNotLifted is whyKept for a call that a standing order could cover. It also says how to lift the keep.
-func whyNotLifted(keeps []standing.Kept) op.Obstacle {
-	k := newest(keeps)
-	if slices.ContainsFunc(keeps, func(k standing.Kept) bool { return !k.Guest.Found }) {
+// A renewer is a standing.Orderer that knows which orders people can renew.
+type renewer interface {
+	OrderToRenew(ctx context.Context, a standing.ClientOp) op.Nonce
+}
+
+var _ renewer = (*standing.Desk)(nil)
+
+// whyNotLifted is whyKept with how to lift the keep. It returns no obstacle unless a keep is why no standing order covers the op.
+func (d *Desk) whyNotLifted(ctx context.Context, a standing.ClientOp, notCovered error) op.Obstacle {
+	k := newest(a.Keeps)
+	if k == nil || !errors.Is(notCovered, standing.ErrKept) {
+		return op.Obstacle{}
+	}
+	if slices.ContainsFunc(a.Keeps, func(k standing.Kept) bool { return !k.Guest.Found }) {
 		return whyKept(k)
 	}
+
 	k.Reason = text.Shorten(k.Reason, maxKeepReason)
-	guest := keeps[0].Guest
-	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}], or run writ standing renew ID --kept %[3]d",
-		whyKept(k), guest.Type, guest.VMID)
+	guest := a.Keeps[0].Guest
+	if desk, ok := d.cfg.Standing.(renewer); ok {
+		if order := desk.OrderToRenew(ctx, a); order != "" {
+			return op.Becausef("%s. To lift that, run %s", whyKept(k), standing.CommandToLift([]op.Nonce{order}, guest.VMID))
+		}
+	}
+	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}]", whyKept(k), guest.Type, guest.VMID)
 }

@@ -113,12 +113,13 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 		return verdict{cover: func(ctx context.Context, r request.Removal) (request.Coverage, error) {
 			c, err := undo.Cover(ctx, r)
 			if errors.Is(err, standing.ErrNotCovered) {
-				return request.Coverage{WhyNot: cmp.Or(whyAsked(err, keeps, warning).String(), err.Error())}, nil
+				why := cmp.Or(d.whyNotLifted(ctx, a, err), whyAsked(err, keeps, warning))
+				return request.Coverage{WhyNot: cmp.Or(why.String(), err.Error())}, nil
 			}
 			return c, err
 		}}, nil
 	case errors.Is(err, standing.ErrKept):
-		return verdict{why: cmp.Or(d.whyRotationStops(ctx, call, keeps), whyAsked(err, keeps, warning))}, nil
+		return verdict{why: cmp.Or(d.whyRotationStops(ctx, call, keeps), d.whyNotLifted(ctx, a, err), whyAsked(err, keeps, warning))}, nil
 	case errors.Is(err, standing.ErrNotCovered):
 		return verdict{why: whyAsked(err, keeps, warning)}, nil
 	case errors.As(err, &notReady) && unforced:
@@ -137,10 +138,7 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 
 // whyAsked tells people why no standing order covers a call. The warning is about a reused VMID.
 func whyAsked(notCovered error, keeps []standing.Kept, warning string) op.Obstacle {
-	switch {
-	case errors.Is(notCovered, standing.ErrKept) && len(keeps) > 0:
-		return whyNotLifted(keeps)
-	case errors.Is(notCovered, standing.ErrNone):
+	if errors.Is(notCovered, standing.ErrNone) {
 		return cmp.Or(whyKept(newest(keeps)), op.Because(warning))
 	}
 	return op.Because(cmp.Or(warning, text.Capitalize(notCovered.Error())))

@@ -3,6 +3,7 @@ package installations
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -46,5 +47,42 @@ func TestToolStopsKeptGuestWhileItsKeepIsLifted(t *testing.T) {
 			w.mustRun("keep", vmid)
 			wantStop("kept again", tool, false)
 		}
+	})
+}
+
+func TestRequestOnlyAdvisesARenewalThatWorks(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		adviceFor := func(g *guest) string {
+			w.mustRun("request --reason unused --in 10m " + g.flag())
+			w.mustRun("keep " + g.flag())
+			clocktest.Pass(settling)
+
+			call := trial{w: w, guest: g}
+			w.must(call.call())
+			clocktest.Pass(settling)
+
+			var r struct{ Reason string }
+			w.get(w.at, "/v1/requests/"+w.nonceOf(call.task), &r)
+			return r.Reason
+		}
+		wantNewOrder := func(advice string) {
+			if strings.Contains(advice, "standing renew") || !strings.Contains(advice, "kept: [") {
+				w.T.Errorf("got %q, want the advice to sign a new standing order", advice)
+			}
+		}
+
+		w.signAndAdd(alice, terms{client: tool, undo: shortUndo, limit: 20, validFor: year})
+		_, command, _ := strings.Cut(adviceFor(w.guests[0]), "run writ standing renew ")
+		renewal := w.run(alice, "standing renew "+command+" --yes --key", w.keys[alice])
+		if !w.addedBy(renewal.text, w.orders[0].terms, alice, alice) {
+			w.T.Fatal(renewal.text)
+		}
+
+		w.mustRun("standing void --reason unwanted", w.orders[len(w.orders)-1].id)
+		wantNewOrder(adviceFor(w.guests[1]))
+
+		w.setUndo(0)
+		w.signAndAdd(alice, terms{client: tool, limit: 20, validFor: year})
+		wantNewOrder(adviceFor(w.guests[2]))
 	})
 }

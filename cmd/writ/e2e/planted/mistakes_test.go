@@ -371,7 +371,7 @@ var mistakes = []mistake{
 	{
 		is:   "order without undo takes over beyond the limit",
 		cost: "the excess of a runaway tool is destroyed at once",
-		in:   "standing.decidersOf", change: replacedCall("ordersNamingGuest", "ordersNamingGuest(nil, doc, own, facts, now)"),
+		in:   "standing.decidersOf", change: replacedCall("ordersNamingTarget", "d.ordersNamingTarget(ctx, a, nil, now)"),
 		test: "TestRemovalsBeyondTheLimitNeedApproval",
 	},
 	{
