@@ -77,6 +77,8 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	switch {
 	case len(a.Keeps) > 0 && !lifted:
 		return job.Answer{}, ErrKept
+	case a.Declined && destroys:
+		return job.Answer{}, fmt.Errorf("%w: people have declined the same call before, or the guest's shutdown or stop", ErrNotCovered)
 	case a.Declined:
 		return job.Answer{}, fmt.Errorf("%w: people have declined the same call before", ErrNotCovered)
 	case len(usable) == 0:

@@ -52,7 +52,7 @@ type ClientOp struct {
 	// Since is when people were asked to approve this op, if they haven't approved it. Only standing orders that were added later
 	// apply. It is zero if people weren't asked.
 	Since time.Time
-	// Declined means that people have said no to the same op. No standing order applies, however new it is.
+	// Declined means that people have said no to the same op, or to the stop before a destroy. No standing order applies, however new it is.
 	Declined bool
 	// Keeps bar the op. Only standing orders that lift all of them apply.
 	Keeps []Kept

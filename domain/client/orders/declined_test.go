@@ -7,11 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/domain/standing/standingtest"
 )
 
 func TestDeclineSurvivesReadErrors(t *testing.T) {
@@ -53,4 +55,95 @@ func TestDeclineSurvivesReadErrors(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestNoToAStopSendsTheDestroyToPeople(t *testing.T) {
+	const day = 24 * time.Hour
+	tool := request.Caller{Name: standingtest.Client}
+	for name, c := range map[string]struct {
+		no    request.Caller
+		after time.Duration
+		want  orders.Phase
+	}{
+		"after 29 days":     {people, 29 * day, orders.Waiting},
+		"after 31 days":     {people, 31 * day, orders.Ended},
+		"the tool's own no": {tool, time.Hour, orders.Ended},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newService(t)
+				s.makes()
+				s.declineStop(c.no)
+
+				s.orders.Stop() // idle weeks are slow to simulate
+				s.Service.Stop()
+				clocktest.Pass(c.after)
+				s.start()
+				s.allow()
+
+				if got, err := s.call(op.GuestDestroy); err != nil || got.Phase != c.want {
+					t.Errorf("got %+v, %v", got, err)
+				}
+			})
+		})
+	}
+}
+
+// declineStop declines the client's stop of its guest, which then goes off by itself.
+func (s *service) declineStop(by request.Caller) {
+	s.t.Helper()
+	s.Host.Change(105, func(g *op.Observed) { g.Status = "running" })
+	stop, err := s.call(op.GuestStop)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+
+	if _, err := s.requests.Withdraw(s.t.Context(), by, stop.Order.Nonce, "no"); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
+}
+
+func TestNoToAStopSparesTheNextGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		s.makes()
+		s.declineStop(people)
+		if _, err := s.call(op.GuestDestroy); err != nil {
+			t.Fatal(err)
+		}
+		s.approves(s.open()[0])
+		clocktest.Pass(2 * time.Hour)
+
+		s.allow()
+		s.makes()
+		s.destroys()
+	})
+}
+
+func TestNoCountsAfterTheToolHasReadTheEndOfItsTask(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		s.makes()
+		first, err := s.call(op.GuestDestroy)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := s.orders.StopTask(t.Context(), standingtest.Client, first); err != nil {
+			t.Fatal(err)
+		}
+
+		ended, err := s.orders.Task(t.Context(), standingtest.Client, first.Order.UPID)
+		if err != nil || ended.Phase != orders.Ended {
+			t.Fatalf("got %+v, %v", ended, err)
+		}
+		if err := s.orders.StopTask(t.Context(), "carol@pve", ended); err != nil {
+			t.Fatal(err)
+		}
+
+		s.allow()
+		if got, err := s.call(op.GuestDestroy); err != nil || got.Phase != orders.Waiting {
+			t.Errorf("got %+v, %v; want people to be asked", got, err)
+		}
+	})
 }

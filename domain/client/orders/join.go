@@ -72,7 +72,7 @@ type precedent struct {
 // findPrecedent searches the client's orders, newest first. It stops at the first one for the same call that has reached
 // people or a standing order, because all older ones had ended by then.
 func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) precedent {
-	p := precedent{declined: d.wasDeclined(ctx, call, h, m, now)}
+	p := precedent{declined: d.wasDeclined(ctx, call, h, m, now) || d.followsDeclinedStop(ctx, call, h, m, now)}
 	overtaken := false // a different call has reached people or a standing order since
 	for _, o := range h.OrdersOn(call.in.Target) {
 		if !call.matches(o) || o.Needless != call.needless {
@@ -152,6 +152,25 @@ func (d *Desk) wasDeclined(ctx context.Context, call opCall, h *client.History, 
 		}
 	}
 	return false
+}
+
+// followsDeclinedStop reports whether a call destroys a guest after people said no to the client's shutdown or stop of it. Tools remove
+// a running guest with those two calls, and people react to the first. The no counts even if it came too late, or the guest has run since.
+func (d *Desk) followsDeclinedStop(ctx context.Context, call opCall, h *client.History, m client.Meaning, now time.Time) bool {
+	if call.in.Class != op.GuestDestroy {
+		return false
+	}
+
+	return slices.ContainsFunc(h.OrdersOn(call.in.Target), func(o *client.Order) bool {
+		isStop := o.Intent.Class == op.GuestShutdown || o.Intent.Class == op.GuestStop
+		isOnGuest := o.Matches(o.Intent, call.guest) && !olderThanGuest(o, m)
+		if !isStop || !isOnGuest || now.Sub(o.At) > client.Memory {
+			return false
+		}
+
+		p, err := d.readProgress(ctx, o) // a late no can reach the ledger after the stop's success was cached
+		return err != nil || p.task.declined
+	})
 }
 
 func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

@@ -28,7 +28,7 @@ type opCall struct {
 	// askedAt is when people were asked to approve the same call, if they are still deciding or have refused it. Only standing
 	// orders that were added later can let the call run.
 	askedAt time.Time
-	// declined means that people have declined the same call, so only they can let it run.
+	// declined means that people have declined the same call, or the stop before a destroy, so only they can let it run.
 	declined bool
 	// delayedSince is when the call arrived, if this is a later try.
 	delayedSince time.Time

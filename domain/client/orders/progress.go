@@ -47,7 +47,11 @@ func (d *Desk) progressOf(ctx context.Context, o *client.Order) (progress, error
 	if p := d.cachedProgress(o); p.final {
 		return p, nil
 	}
+	return d.readProgress(ctx, o)
+}
 
+// readProgress is progressOf, but always reads the ledger.
+func (d *Desk) readProgress(ctx context.Context, o *client.Order) (progress, error) {
 	call := *o
 	if d.isPreparing(o.Nonce) { // a refused call is being judged again; check before the read, as it may become a request
 		call.Refused = nil

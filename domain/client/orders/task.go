@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
@@ -162,10 +163,13 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 }
 
 // StopTask declines an order for a caller that may stop its task. Once its op is announced, that only bars further attempts.
+//
+// A Stop can arrive just after the task has failed. Another caller's Stop still counts as a no, because the tool may repeat its call.
 func (d *Desk) StopTask(ctx context.Context, name string, t Task) error {
-	if t.Phase == Ended {
+	if t.Phase == Ended && (name == t.Order.Client || host.Succeeded(t.Exit)) {
 		return nil
 	}
+
 	by := request.Caller{Name: name, Voids: true}
 	_, err := d.cfg.Requests.Withdraw(ctx, by, t.Order.Nonce, personOf(name)+" stopped the task in Proxmox VE")
 	if no, ok := errors.AsType[*RefusedError](err); ok && no.Reason == refusal.InFlight && name == t.Order.Client {
