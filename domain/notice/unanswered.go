@@ -39,11 +39,17 @@ func OfExpiry(r request.Request, d signedop.Document) *Notice {
 	if !r.HasLapsed() {
 		return nil
 	}
+
 	why := whoAsked(r, d.Reason)
-	return &Notice{
+	n := &Notice{
 		ID: fmt.Sprintf("request-%s-%d-expired", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestExpired, At: r.EndedAt,
 		Title: IntentText(d) + ": the request expired", Text: why + "\nIt did not run. If it is still wanted, request it again.",
 		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce),
 		member: batchMember{batch: "expired of " + asker(r), title: "# requests expired. They did not run.", intro: why},
 	}
+	if r.OrderStatus().MayHaveRun {
+		n.Text = why + "\nBut " + request.MayHaveRunDetail + "."
+		n.member.batch, n.member.title = "in doubt of "+asker(r), "# requests expired. They "+request.MayHaveRunText+"."
+	}
+	return n
 }

@@ -65,6 +65,11 @@ func TestOnlyLapsedRequestsGetNoticeOfExpiry(t *testing.T) {
 	if r.EndedBy = "ben"; notice.OfExpiry(r, d) != nil {
 		t.Error("a declined request counts as expired")
 	}
+	doubted := r
+	doubted.Status = &request.Status{Phase: request.PhaseEnded, Outcome: request.OutcomeExpired, MayHaveRun: true}
+	if n := notice.OfExpiry(doubted, d); n == nil || !strings.Contains(n.Text, request.MayHaveRunText) {
+		t.Errorf("after a restore: got %+v", n)
+	}
 	if r.State = request.StateExpired; notice.OfExpiry(r, d) == nil {
 		t.Error("no notice of an expired request")
 	}

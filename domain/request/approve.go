@@ -54,6 +54,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 
 	switch {
 	case err != nil:
+		err = d.correctNotOpen(ctx, n, err)
 	case h.hasWait():
 		d.advanceFor(d.signedBatch(ctx, s), epoch, h)
 		return d.reload(ctx, n)

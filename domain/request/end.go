@@ -178,7 +178,7 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 // whyRuledOut returns why a request can never run; nil if it can. It voids a shutdown that was never recorded.
 func (d *Desk) whyRuledOut(ctx context.Context, h History) (*obsolete, error) {
 	if d.predatesRestore(h) {
-		return &obsolete{byRestore, "writ was restored from a backup, which voids all earlier requests; make a new one"}, nil
+		return &obsolete{byRestore, d.whyRestoreVoids(ctx, h.Made.Nonce)}, nil
 	}
 	why, unrecorded := d.whyShutdownFailed(ctx, h)
 	// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
@@ -324,7 +324,7 @@ func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
 	case h.State != StateSubmitted:
 		return refused(reasonNotOpen, "", "its op has not run yet")
 	case !d.cfg.Clock.Now().Before(h.Order.ExpiresAt):
-		return refused(reasonNotOpen, "", "the request has expired: make a new one")
+		return d.correctNotOpen(ctx, n, refused(reasonNotOpen, "", "the request has expired: make a new one"))
 	}
 
 	raw, err := h.Envelope()

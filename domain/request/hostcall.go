@@ -34,7 +34,7 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	case h.State == StateSubmitted:
 		return nil // another repetition was faster
 	case h.State != StateOpen:
-		return h.notOpen()
+		return d.correctNotOpen(ctx, n, h.notOpen())
 	}
 
 	if c, _ := in.Params.ParseCall(); c.Topic == class.Unprotection && in.Target.Guest != nil {

@@ -60,8 +60,18 @@ type Timeline struct {
 	NotBefore, ExpiresAt time.Time
 	Announced            bool      // its newest attempt was
 	FailedAt             time.Time // that attempt's failure
-	ClosedAt             time.Time // from then on, it couldn't be claimed
+	ClosedAt             time.Time // from then on, it couldn't be claimed; see CloseAt
 	HasEffect            bool      // it has succeeded, or failed with an effect
+}
+
+// CloseAt notes an event that ends the order. The earliest one counts. Set ExpiresAt first.
+//
+// An expiry closes nothing, and neither does a later event: a halted copy also expires the orders that ran after its backup. Only a
+// seal proves that an order has expired unused.
+func (t *Timeline) CloseAt(at time.Time) {
+	if !hasPassed(t.ExpiresAt, at) && !precedes(t.ClosedAt, at) {
+		t.ClosedAt = at
+	}
 }
 
 // MayHaveRun reports whether an order may have run in a history that the ledger has lost. It is pure.

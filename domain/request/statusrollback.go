@@ -3,12 +3,14 @@ package request
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 )
@@ -40,17 +42,17 @@ func (in *Streams) Timeline() Timeline {
 	case in.Request.Made != nil:
 		t.OrderedAt = in.Request.Made.At
 		if end := in.Request.End; end != nil {
-			t.ClosedAt = HeaderOf(end).At
+			t.CloseAt(HeaderOf(end).At)
 		}
 	case in.Call != nil && !in.Call.Needless:
 		t.OrderedAt, t.ExpiresAt = in.Call.At, in.Call.At.Add(client.CallTimeout)
 		if in.Call.Refused != nil {
-			t.ClosedAt = in.Call.Refused.At
+			t.CloseAt(in.Call.Refused.At)
 		}
 	}
 
-	if o.Voided != nil && !precedes(t.ClosedAt, o.Voided.At) {
-		t.ClosedAt = o.Voided.At
+	if o.Voided != nil {
+		t.CloseAt(o.Voided.At)
 	}
 	return t
 }
@@ -136,6 +138,9 @@ func (d *Desk) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audi
 	}
 
 	switch {
+	case a.MayHaveRun && a.Reason == gate.WrongAudience: // a script may still sign for the old audience, and needs the new one
+		a.Detail = fmt.Sprintf("audience: the writ is for %q, this is %q. If it was signed before the restore, %s",
+			audience, d.cfg.Identity.Site.Audience(), MayHaveRunDetail)
 	case a.MayHaveRun:
 		a.Detail = "it can't run any more, but " + MayHaveRunDetail
 	case a.Outcome == job.Voided && t.OrderedAt.IsZero() && audience == "":
@@ -159,4 +164,24 @@ func (d *Desk) correctRefusal(ctx context.Context, n op.Nonce, err error) error 
 		why = "the guest is gone"
 	}
 	return refused(no.Reason, no.Field, "%s. The order %s. %s", why, MayHaveRunText, HowToCheck)
+}
+
+// correctNotOpen replaces the refusal of a yes to an ended request that may have run. That refusal would advise a new request.
+func (d *Desk) correctNotOpen(ctx context.Context, n op.Nonce, err error) error {
+	if no, isRefused := errors.AsType[*RefusedError](err); !isRefused || no.Reason != reasonNotOpen {
+		return err
+	}
+	if mayHaveRun, _ := d.MayHaveRun(ctx, n, ""); !mayHaveRun {
+		return err
+	}
+	return refused(reasonNotOpen, "", "the request has ended, but %s", MayHaveRunDetail)
+}
+
+// whyRestoreVoids returns the reason for the void of a request from before a restore.
+func (d *Desk) whyRestoreVoids(ctx context.Context, n op.Nonce) string {
+	const why = "writ was restored from a backup, which voids all earlier requests"
+	if mayHaveRun, err := d.MayHaveRun(ctx, n, ""); mayHaveRun || err != nil {
+		return why
+	}
+	return why + "; make a new one"
 }

@@ -80,7 +80,7 @@ func notOnRecord(gaps []Finding, history *gateHistory) error {
 func (o *guestOrder) followTimeline(f *GuestFact) {
 	t := &o.timeline
 	t.Nonce = f.Order
-	closes := f.Type == op.TypeVoided || f.Type == request.TypeExpired
+	closes := f.Type == op.TypeVoided
 
 	switch f.Type {
 	case request.TypeMade, op.TypeStarted:
@@ -94,8 +94,8 @@ func (o *guestOrder) followTimeline(f *GuestFact) {
 		closes = t.ExpiresAt.IsZero() // a keyless op has no document to repeat
 	}
 
-	if closes && t.ClosedAt.IsZero() {
-		t.ClosedAt = f.At
+	if closes {
+		t.CloseAt(f.At)
 	}
 }
 

@@ -80,6 +80,9 @@ func RegisterOrders(routes *route.Routes, orders Orders, list ops.Status) {
 	if f, ok := list.(Finder); ok {
 		a.finders = append(a.finders, f)
 	}
+	if restored, ok := orders.(interface{ RestoredAt() time.Time }); ok {
+		routes.WasRestored = !restored.RestoredAt().IsZero()
+	}
 	routes.OrdersWithID = func(ctx context.Context, id string) (nonces []op.Nonce, _ error) {
 		found, err := a.withID(ctx, id)
 		for i := range found {
@@ -151,7 +154,11 @@ func (a *ordersAPI) find(ctx context.Context, id string) (request.Status, error)
 	}
 	switch len(found) {
 	case 0:
-		return request.Status{}, route.NewProblem(http.StatusNotFound, route.NotFound, "there is no such order, or you may not see it")
+		unknown := "there is no such order, or you may not see it"
+		if len(prefix) < op.MinNonceDigits { // for a whole nonce, clients get a better answer from /v1/applied
+			unknown = a.MentionRestore(unknown)
+		}
+		return request.Status{}, route.NewProblem(http.StatusNotFound, route.NotFound, unknown)
 	case 1:
 		return found[0], nil
 	}

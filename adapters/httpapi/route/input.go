@@ -76,12 +76,24 @@ func (a *Routes) FindAmong(ctx context.Context, id string, matches func(context.
 	case err != nil:
 		return "", a.Fault(ctx, "look up an id", err)
 	case len(found) == 0:
-		return "", InvalidField("path.nonce", fmt.Errorf("nothing that you may see has the id %s: give the whole nonce", m[1]))
+		unknown := fmt.Sprintf("nothing that you may see has the id %s: give the whole nonce", m[1])
+		return "", InvalidField("path.nonce", errors.New(a.MentionRestore(unknown)))
 	case len(found) > 1:
 		return "", InvalidField("path.nonce", fmt.Errorf("%d orders begin with %s: give more digits", len(found), m[1]))
 	default:
 		return found[0], nil
 	}
+}
+
+// RestoreNote follows the answer that a restored ledger doesn't know a short id.
+const RestoreNote = "But writ was restored from a backup, and may have lost this order. Check its target in Proxmox VE"
+
+// MentionRestore adds RestoreNote to such an answer, if the ledger was restored.
+func (a *Routes) MentionRestore(unknown string) string {
+	if !a.WasRestored {
+		return unknown
+	}
+	return unknown + ". " + RestoreNote
 }
 
 // FilterID reads the filter id of a list. It turns the id of an attempt into its order's nonce.

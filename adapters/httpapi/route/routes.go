@@ -39,6 +39,8 @@ type Routes struct {
 	StoreName string
 	// Forks are the positions at which the ledger was restored.
 	Forks []journal.Fork
+	// WasRestored means that people have accepted an older copy of the ledger. Older versions recorded no fork for that.
+	WasRestored bool
 	// QueueLag returns the progress of the recovery queue.
 	QueueLag func() projections.Lag
 	// OrdersWithID returns the orders with a short id that the caller may see. It is nil if the service keeps no status of orders.

@@ -104,6 +104,7 @@ type replay struct {
 	rows       map[string]*Operation // by stream
 	damaged    map[string]bool
 	requests   map[op.Nonce]*asked
+	expired    []op.Nonce // since the last seal: see forgetExpired
 	orders     map[op.Nonce]*StandingOrder
 	waits      map[string]wait           // by stream
 	guests     *audit.GuestRecord        // empty in a report about all guests
@@ -213,6 +214,7 @@ func (p *replay) observe(e audit.Observed) {
 	case stream == outside.Stream:
 		decoded(rec.Data, p.tasksRead)
 	case stream == seal.Stream:
+		p.forgetExpired()
 		p.active = audit.TimeOf(rec)
 	}
 }

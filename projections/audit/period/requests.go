@@ -59,8 +59,16 @@ func (p *replay) requestEvent(rec *eventstore.Recorded) {
 		p.withdrawn(n, *e)
 		p.forget(n)
 	case *request.Expired:
+		p.expired = append(p.expired, n)
+	}
+}
+
+// forgetExpired runs at each seal. Until then, a rollback can show that an expired request may have run.
+func (p *replay) forgetExpired() {
+	for _, n := range p.expired {
 		p.forget(n)
 	}
+	p.expired = nil
 }
 
 func (p *replay) forget(n op.Nonce) {

@@ -29,6 +29,7 @@ type seenOrder struct {
 	nonce, file string
 	seenAt      time.Time
 	notBefore   time.Time
+	expiresAt   time.Time
 }
 
 func (o *seenOrder) String() string { return fmt.Sprintf("order %.8s of %s", o.nonce, o.guest) }
@@ -42,9 +43,10 @@ func (w *world) sawOrder(g *guest, nonce string) *seenOrder {
 		var request struct {
 			NotBefore time.Time `json:"not_before"`
 			MadeAt    time.Time `json:"made_at"`
+			ExpiresAt time.Time `json:"expires_at"`
 		}
 		w.get(w.at, "/v1/requests/"+nonce, &request)
-		w.seenOrders[nonce] = &seenOrder{guest: g, nonce: nonce, seenAt: request.MadeAt, notBefore: request.NotBefore}
+		w.seenOrders[nonce] = &seenOrder{guest: g, nonce: nonce, seenAt: request.MadeAt, notBefore: request.NotBefore, expiresAt: request.ExpiresAt}
 	}
 	return w.seenOrders[nonce]
 }
@@ -80,7 +82,8 @@ func (w *world) judgeDoubt(o *seenOrder) {
 	s, _ := w.statusAt(w.at, o.nonce)
 	explains := func(a acceptance) bool {
 		wasDue := !o.seenAt.After(a.at) && !o.notBefore.After(a.at)
-		wasOpen := s.EndedAt.IsZero() || !s.EndedAt.Before(a.at) || s.Outcome == "failed" || s.Outcome == "expired"
+		hasExpired := s.Outcome == "expired" || (!o.expiresAt.IsZero() && !s.EndedAt.Before(o.expiresAt))
+		wasOpen := s.EndedAt.IsZero() || !s.EndedAt.Before(a.at) || s.Outcome == "failed" || hasExpired
 		return strings.Contains(a.tokens, o.token()) || (wasDue && wasOpen)
 	}
 
@@ -98,7 +101,7 @@ func (w *world) judgeApplied(o *seenOrder) bool {
 
 	if n := len(w.acceptances); n > 0 && !strings.Contains(w.acceptances[n-1].tokens, o.token()) {
 		s, isKnown := w.statusAt(w.at, o.nonce)
-		voidedInOldCopy := s.EndedAt.After(o.guest.goneAt) && s.EndedAt.Before(w.acceptances[n-1].at)
+		voidedInOldCopy := s.Outcome != "expired" && s.EndedAt.After(o.guest.goneAt) && s.EndedAt.Before(w.acceptances[n-1].at)
 		isUnknownID := !isKnown && o.file == "" && strings.Contains(a.text, "restored")
 		if w.excused(lostToken, voidedInOldCopy || isUnknownID) {
 			return false

@@ -2,15 +2,32 @@ package apiclient
 
 import (
 	"context"
+	"fmt"
 	"net/url"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // RestoreNote qualifies an answer about an id that a restored ledger doesn't know.
 const RestoreNote = "writ was restored from a backup, and may have lost this order. Give its file instead, or check its target in Proxmox VE"
+
+// MentionRestore adds to the error for an unknown short id that the ledger was restored, if it was.
+func (c *Client) MentionRestore(ctx context.Context, unknown error) error {
+	ctx, cancel := context.WithTimeout(Once(ctx), searchTimeout)
+	defer cancel()
+
+	anyNonce := strings.Repeat("0", op.MinNonceDigits) // the answer for every nonce shows a restore
+	answer, _ := c.IsApplied(ctx, anyNonce, nil)
+	if !answer.WasRestored() {
+		return unknown
+	}
+	return fmt.Errorf("%w. %s", unknown, route.RestoreNote)
+}
 
 // IsApplied asks whether one order has run. The writ is nil if the caller only has an id.
 func (c *Client) IsApplied(ctx context.Context, id string, writ *signedop.Unverified) (answer ops.Applied, err error) {

@@ -64,6 +64,14 @@ func (c *Client) RequestLink(ctx context.Context, n op.Nonce) string {
 // FindRequest returns the nonce of a request, given its first digits. An open request is also found by its guest's name or
 // VMID.
 func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error) {
+	n, err := c.findRequest(ctx, given)
+	if errors.Is(err, ErrUnknownID) {
+		err = c.MentionRestore(ctx, err)
+	}
+	return n, err
+}
+
+func (c *Client) findRequest(ctx context.Context, given string) (op.Nonce, error) {
 	if !IsID(given) {
 		return c.findRequestOfGuest(ctx, given)
 	}
@@ -106,9 +114,9 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 	return n, err
 }
 
-// FindOrder is FindRequest, but also finds the id of a call at the gateway, or of an op.
+// FindOrder is FindRequest, but also finds the id of a call at the gateway, or of an op. It leaves MentionRestore to the caller.
 func (c *Client) FindOrder(ctx context.Context, given string) (op.Nonce, error) {
-	n, err := c.FindRequest(ctx, given)
+	n, err := c.findRequest(ctx, given)
 	if errors.Is(err, ErrUnknownID) {
 		if o, err := c.API().Order(ctx, BareID(given), ""); err == nil {
 			return o.Nonce, nil

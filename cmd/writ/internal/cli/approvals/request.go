@@ -236,7 +236,7 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 	o := opOf(r)
 	o.OfRequest = true
 	o.Text(w)
-	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) {
+	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) && !r.OrderStatus().MayHaveRun {
 		fmt.Fprintln(w, "Nothing was done, and this request has ended. If the operation is still wanted, request it again.")
 	}
 	if guest := apiclient.WaitState(*r); guest.Active() && guest != bin.StateDestroying {

@@ -30,8 +30,9 @@ writ submit or writ inspect has printed.`,
 		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
 			nonce, err := c.FindNonce(ctx, args[0])
 			if errors.Is(err, apiclient.ErrUnknownID) {
-				return fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s. "+
+				err = fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s. "+
 					"If its writ was refused, see writ refusals", err, files.ShellWord(args[0]))
+				return c.MentionRestore(ctx, err)
 			}
 			if err != nil {
 				return err

@@ -97,6 +97,7 @@ func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.No
 		if n, err = c.FindOrder(ctx, id); errors.Is(err, apiclient.ErrUnknownID) {
 			err = fmt.Errorf("no op or request has an id that begins with %s. "+
 				"If the writ was never submitted, give its file or its complete id (writ inspect)", id)
+			err = c.MentionRestore(ctx, err)
 		}
 		return n, err
 	}
