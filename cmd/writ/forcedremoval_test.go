@@ -80,3 +80,23 @@ func TestNoAfterTheStopOfAForcedRemovalEndsOnlyThatRemoval(t *testing.T) {
 		w.WantSound()
 	})
 }
+
+func TestNoToAStopSparesTheForcedRemovalOfAnotherGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		orders, release := forceRemoval(w)
+
+		_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 201, Name: "ntp", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+		sitetest.NoError(t, err)
+		w.Sim.PowerGuest(201, true)
+		w.Call(w.Gateway, "GET", "/nodes/pve1/lxc/201/config")
+		upid := w.Call(w.Gateway, "POST", "/nodes/pve1/lxc/201/status/stop").Text()
+		stop := w.Requests()[0]
+		w.Approved(stop, upid)
+
+		voidAs(w, "carol", stop.Nonce)
+		wantOutcome(w, orders[op.GuestDestroy], "")
+		release()
+	})
+}

@@ -95,8 +95,9 @@ func TestDeclineByNameNeverGuesses(t *testing.T) {
 		addShop(w, 201)
 		failed := failCleanly(w, 200)
 
-		askRemoval(w, op.QEMU, 201)
+		failCleanly(w, 201)
 		run(w, "decline shop", 2, "2 guests are named shop")
+		askRemoval(w, op.QEMU, 201)
 		askRemoval(w, op.QEMU, 201)
 		run(w, "decline 201", 2, "2 open requests")
 

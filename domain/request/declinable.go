@@ -114,7 +114,7 @@ func (s *orderSearch) isDeclinable(ctx context.Context, o *foundOrder) (bool, er
 	}
 
 	if o.status.IsOver() {
-		if !o.mayComeAgain(s.desk.cfg.Clock.Now()) {
+		if !o.mayComeAgain(s.desk.cfg.Clock.Now()) || o.isHalfDoneWithoutLoss() {
 			return false, nil
 		}
 		if superseded, err := s.isSuperseded(ctx, o); superseded || err != nil {
@@ -148,6 +148,12 @@ func (o *foundOrder) mayComeAgain(now time.Time) bool {
 	return o.isUndeclinedSpentCall() && s.Outcome != OutcomeExpired
 }
 
+// isHalfDoneWithoutLoss reports whether an order that takes no data has failed for good, such as a shutdown that timed out. A no to it
+// would only report that it is too late.
+func (o *foundOrder) isHalfDoneWithoutLoss() bool {
+	return o.Op.State == op.StateFailed && !bin.CanBeHeld(o.Op.Started.Intent)
+}
+
 // isUndeclinedSpentCall reports whether a tool's call has ended for good without success, and no other caller has said no to it. It
 // ignores an order whose guest has waited, because only a keep bars its repeats.
 func (o *foundOrder) isUndeclinedSpentCall() bool {
@@ -163,7 +169,7 @@ func (o *foundOrder) isUndeclinedSpentCall() bool {
 	return !isVoidedByOther && !slices.ContainsFunc(o.LateNoes, isOthers)
 }
 
-// isSuperseded reports whether a tool's repeat has succeeded, or takes the no in this order's place. An approved writ can be submitted
+// isSuperseded reports whether a tool's repeat has run, or takes the no in this order's place. An approved writ can be submitted
 // again, so that needs its own no.
 func (s *orderSearch) isSuperseded(ctx context.Context, o *foundOrder) (bool, error) {
 	if o.Call == nil || s.desk.cfg.Repeats == nil {
@@ -185,7 +191,7 @@ func (s *orderSearch) isSuperseded(ctx context.Context, o *foundOrder) (bool, er
 
 		how := repeat.status.Outcome
 		takesTheNo := repeat.Op.Started != nil || how == OutcomeDeclined || repeat.status.Phase == PhaseWaiting
-		if how == OutcomeSucceeded || (takesTheNo && !isApproved) {
+		if how == OutcomeSucceeded || repeat.isHalfDoneWithoutLoss() || (takesTheNo && !isApproved) {
 			return true, nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
@@ -50,6 +51,9 @@ const (
 	afterStandingFailure = "failed under a standing order"
 	duringFence          = "fenced" // the call was lost, the attempt has failed, and the guest is protected
 
+	// At this moment, the no is about the tool's shutdown, which succeeds. A standing order covers the destroy that follows.
+	duringToolsShutdown = "shutting down"
+
 	// At these moments, the attempt can't be stopped. It then fails without effect.
 	whileCallIsLost       = "announced"
 	beforeTakeover        = "announced before a takeover" // the leader dies after the no
@@ -65,7 +69,7 @@ const (
 
 // momentsIn has a row for each state of the order's op. Only a success leaves nothing to say no to.
 var momentsIn = map[op.State][]string{
-	op.Absent:           {whileDelayed, whileUnapproved, whileLocked, whileNodeOff},
+	op.Absent:           {whileDelayed, whileUnapproved, whileLocked, whileNodeOff, duringToolsShutdown},
 	op.StateStarted:     {whileClaimed, duringTakeover},
 	op.StateLaunching:   {whileCallIsLost, beforeTakeover},
 	op.StateTaskRunning: {whileTaskRuns, whileStandingTaskRuns},
@@ -115,7 +119,7 @@ func (c combination) isLate() bool {
 }
 
 func (c combination) needsStandingOrder() bool {
-	return c.moment == afterStandingFailure || c.moment == whileStandingTaskRuns || c.isSpent()
+	return c.moment == afterStandingFailure || c.moment == whileStandingTaskRuns || c.moment == duringToolsShutdown || c.isSpent()
 }
 
 // isUnrecorded reports whether writ has no record of the order. A submission records nothing while the guest can't be read.
@@ -130,8 +134,8 @@ func (c combination) whyImpossible() string {
 		return "a file's signature is its approval"
 	case c.needsStandingOrder() && c.destroy != toolsCall:
 		return "a standing order only covers calls"
-	case c.isStop() && (c.hasFailed() || c.isSpent()):
-		return "a call's task ends with its failure"
+	case c.moment == duringToolsShutdown:
+		return ""
 	case c.no == silence && (c.hasFailed() || c.isLate() || c.moment == afterHalfDestroy) && c.bin && c.destroy != signedFile:
 		return "a failed destroy strands a guest in the recycle bin, even without a no"
 	case c.isStop() && c.destroy != toolsCall:
@@ -153,6 +157,8 @@ func (c combination) advice() string {
 		return "Try its number"
 	case (c.isKeep() || c.declinesGuest()) && c.isUnrecorded():
 		return "writ void FILE"
+	case c.isKeep() && c.moment == duringToolsShutdown:
+		return "writ freeze"
 	case c.isStop() && c.moment == duringTakeover:
 		return "stop it again"
 	}
@@ -160,7 +166,7 @@ func (c combination) advice() string {
 }
 
 // losesGuest covers the control, and the limits under "Say no" in docs/requests.md: a client that stops its own task may call again,
-// and a signed file that isn't on record can run until people void it.
+// a signed file that isn't on record can run until people void it, and a keep that finds no order doesn't stop a tool.
 func (c combination) losesGuest() bool {
 	return c.no == silence || c.no == stopByTool || (!c.isStop() && c.advice() != "")
 }
@@ -187,6 +193,11 @@ func playCombinations(w *world, moment string, bin bool) {
 	order := terms{client: tool, limit: 100, validFor: year}
 	if bin {
 		order.undo = briefUndo
+	}
+	if moment == duringToolsShutdown { // a shutdown that passes has no order
+		doc := w.policyFile()
+		doc.WithoutApproval = nil
+		w.writePolicy(w.at, doc)
 	}
 	w.setUndo(order.undo)
 	// At the other moments, a call only waits if it needs people.
@@ -231,7 +242,8 @@ func playCombinations(w *world, moment string, bin bool) {
 
 // judgeAnswers checks what people read when they said no, and when they repeated it.
 func (x *trial) judgeAnswers(first, second answer) {
-	if x.isLate() {
+	x.judgeToolWarning(first)
+	if x.isLate() || (x.moment == duringToolsShutdown && !x.isKeep()) {
 		x.judgeLateAnswer(first)
 		x.judgeLateAnswer(second)
 		return
@@ -257,7 +269,7 @@ func (x *trial) judgeAnswers(first, second answer) {
 	if x.isKeep() && strings.HasPrefix(string(first.out), "declined") != onlyDeclines {
 		x.failf("the guest is protected: %t, but people read: %s", waits, first.out)
 	}
-	if x.moment == duringFence && !waits && !strings.Contains(first.text, "--delete protection") {
+	if x.moment == duringFence && !waits && !x.isStop() && !strings.Contains(first.text, "--delete protection") {
 		x.failf("people aren't told how to remove the fence's protection: %s", first.text)
 	}
 	nothingLeft := (onlyDeclines || x.declinesGuest()) && strings.Contains(second.text, "no open ") && !strings.Contains(second.text, "protection")
@@ -269,13 +281,28 @@ func (x *trial) judgeAnswers(first, second answer) {
 	}
 }
 
+// judgeToolWarning checks that a no to a guest names the freeze exactly if it has recorded no keep.
+func (x *trial) judgeToolWarning(a answer) {
+	isKept := len(sitetest.LoadWait(x.w.T, x.w.at.Service.Store, x.guest.VMID).Keeps) > 0
+	want := 0
+	if (x.isKeep() || x.declinesGuest()) && !isKept {
+		want = 1
+	}
+
+	if got := strings.Count(a.text, "writ freeze"); got != want {
+		x.failf("the answer names writ freeze %d times, want %d: %s", got, want, a.text)
+	}
+}
+
 // judgeAnswerAfterDamage checks the exit code of a no to a destroy that is half done.
 func (x *trial) judgeAnswerAfterDamage(a answer) {
 	want := console.ExitInFlight
 	switch {
 	case x.no == voidByID:
 		want = console.ExitRefused
-	case x.isKeep(), x.bin:
+	case x.no == stopByPerson:
+		want = console.ExitFailed
+	case x.isKeep(), x.bin, x.no == stopByTool:
 		want = console.ExitOK
 	}
 
@@ -311,7 +338,8 @@ func (x *trial) judge() {
 		if x.moment == afterHalfDestroy && e.At.Before(x.saidAt) {
 			continue
 		}
-		if e.Instance == now.Instance && (lostDisk || (e.Kind == cluster.GuestStopped && e.At.After(x.saidAt))) {
+		wasStopped := e.Kind == cluster.GuestStopped && e.At.After(x.saidAt) && x.moment != duringToolsShutdown
+		if e.Instance == now.Instance && (lostDisk || wasStopped) {
 			x.failf("after the no: %s", e.Kind)
 		}
 	}

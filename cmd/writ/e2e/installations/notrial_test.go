@@ -73,6 +73,11 @@ func (x *trial) play() {
 	if x.isLate() {
 		x.letFail()
 	}
+	if x.moment == duringToolsShutdown {
+		x.resume()
+		x.awaitOp("the shutdown", func(o op.Op) bool { return o.Applied() })
+		w.must(x.call())
+	}
 	w.repair(nil)
 	if x.moment == whileUnapproved {
 		x.approve()
@@ -110,6 +115,8 @@ func (x *trial) reachMoment() {
 		x.reachTask()
 		x.resume()
 		x.awaitOp("the damage", func(o op.Op) bool { return o.State == op.StateFailed })
+	case duringToolsShutdown:
+		x.reachShutdown()
 	case whileUnapproved:
 		x.order()
 	case whileLocked:
@@ -198,6 +205,25 @@ func (x *trial) reachTask() {
 	x.awaitOp("the task", func(o op.Op) bool { return o.State == op.StateTaskRunning })
 }
 
+// reachShutdown lets the task of the tool's shutdown hang.
+func (x *trial) reachShutdown() {
+	w := x.w
+	w.Sim.PowerGuest(x.guest.VMID, true)
+	clocktest.Pass(settling)
+	held, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmshutdown", VMID: x.guest.VMID})
+	w.must(err)
+	x.resume = held.Release
+
+	x.task.client = tool
+	w.must(w.call(tool, http.MethodGet, x.guest.path()+"/config", "", nil))
+	w.must(w.call(tool, http.MethodPost, x.guest.path()+"/status/shutdown", "", &x.task.upid))
+	x.nonce = w.nonceOf(x.task)
+	clocktest.Pass(settling)
+
+	x.approve()
+	x.awaitOp("the task", func(o op.Op) bool { return o.State == op.StateTaskRunning })
+}
+
 // letFail lets an announced attempt fail without effect.
 func (x *trial) letFail() {
 	if w := x.w; x.moment == beforeTakeover {
@@ -219,6 +245,12 @@ func (x *trial) failTask() {
 
 // reachFailure lets the destroy fail without effect.
 func (x *trial) reachFailure() {
+	if x.isStop() { // only a call that takes a while gets a task
+		x.reachTask()
+		x.letFail()
+		return
+	}
+
 	w := x.w
 	x.failTask()
 	if x.moment == afterStandingFailure && !x.bin {

@@ -12,6 +12,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // These tests restore the ledger in situations that random histories lack, such as with signed files.
@@ -82,6 +84,7 @@ func TestRestoreDeniesNoSignedFile(t *testing.T) {
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", idle.file)
 		w.wantOutput(console.ExitRefused, "writ was restored", "applied", idle.nonce)
 		w.wantOutput(console.ExitRefused, "may have run", "submit", unseen.file)
+		w.wantOutput(console.ExitRefused, w.at.Service.Audience, "submit", unseen.file)
 		w.wantOutput(console.ExitOK, "writ was restored", "void --reason unwanted", idle.nonce)
 		w.wantOutput(console.ExitOK, "may have run", "void --reason unwanted", idle.file)
 		w.wantOutput(console.ExitRefused, "may have run", "status", idle.file)
@@ -221,4 +224,82 @@ func TestToolsTaskSaysThatItMayHaveRunAfterTheBackup(t *testing.T) {
 			w.T.Errorf("the tool reads %+v", task)
 		}
 	})
+}
+
+func TestUnknownShortIDMentionsTheRestore(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		wantMentions := func(want int) {
+			for _, command := range []string{"status", "applied", "decline", "void --reason unwanted", "ops show", "requests show"} {
+				if a := w.execute(alice, command, "0badc0de"); a.code != console.ExitFailed || strings.Count(a.text, "restored") != want {
+					w.T.Errorf("writ %s: got exit code %d, want 1 and %d mentions: %s", command, a.code, want, a.text)
+				}
+			}
+		}
+		w.pass(time.Minute)
+		wantMentions(0)
+
+		w.backUp(nil)
+		w.restore(nil)
+		wantMentions(1)
+	})
+}
+
+// requestFor requests a guest's destroy, and returns the nonce.
+func (w *world) requestFor(g *guest, validFor string) string {
+	var made struct{ Request struct{ Nonce string } }
+	w.ask(&made, "request --reason unused --valid-for "+validFor+" "+g.flag())
+	return made.Request.Nonce
+}
+
+func TestExpiryInAHaltedCopyProvesNothing(t *testing.T) {
+	inOwnProcess(t, 1, func(w *world) {
+		w.setUndo(0)
+		w.pass(time.Minute)
+		sealed := w.requestFor(w.guests[0], "2m")
+		clocktest.Pass(3 * time.Minute)
+		w.mustRun("void --reason unwanted", w.signDestroy(w.guests[3]).file) // this makes a seal due
+		clocktest.Pass(time.Minute)
+		unsealed, open := w.requestFor(w.guests[1], "3m"), w.requestFor(w.guests[2], "1h")
+		w.snapshot(nil)
+
+		w.mustRun("submit", w.signDestroy(w.guests[3]).file) // its token halts the copy
+		w.pass(time.Minute)
+		w.rollBack(new(dice))
+		w.pass(time.Minute)
+		w.wantOutput(console.ExitRefused, "expired", "status", unsealed)
+		if !w.acceptRollback(nil) {
+			w.T.Fatal("the copy hasn't halted")
+		}
+		w.pass(time.Minute)
+
+		w.wantOutput(console.ExitRefused, "not applied", "applied", sealed)
+		w.wantOutput(console.ExitHostFailed, "may have run", "applied", unsealed)
+		w.wantOutput(console.ExitOK, "expired, may have run", "requests ls --all")
+		for i, nonce := range []string{sealed, unsealed, open} {
+			w.wantDoubt(w.guests[i], nonce, nonce != sealed)
+		}
+	})
+}
+
+// wantDoubt checks whether the readers say that a request may have run. If so, none may advise a new one.
+func (w *world) wantDoubt(g *guest, nonce string, want bool) {
+	_, refusal := w.at.Service.Desk.Approve(w.T.Context(), request.Caller{Name: alice}, op.Nonce(nonce), request.Signature{})
+	texts := map[string]string{"a late approval": fmt.Sprint(refusal)}
+	for _, command := range []string{
+		"status " + nonce, "requests show " + nonce, "approve --yes --key " + w.keys[alice] + " " + nonce,
+		"audit why " + nonce, "audit why " + g.Name, "audit why --verify " + g.Name,
+	} {
+		texts[command] = strings.Join(strings.Fields(w.execute(alice, command).text), " ")
+	}
+
+	for reader, text := range texts {
+		if strings.Contains(text, "may have run") != want || (want && strings.Contains(text, "make a new")) {
+			w.T.Errorf("%s: want doubt: %t, got %s", reader, want, text)
+		}
+	}
+
+	hasRow := slices.ContainsFunc(w.reportRows(), func(row map[string]string) bool { return row["nonce"] == nonce[:8] })
+	if hasRow != want {
+		w.T.Errorf("the report has a row for %s: %t", g, hasRow)
+	}
 }

@@ -299,6 +299,9 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 		"Try its number, or list the guests in the bin: writ bin", name, err)
 }
 
+// errDestroyed is part of each destroyedError.
+var errDestroyed = errors.New("was destroyed")
+
 // destroyedError says when writ last destroyed a guest with a name or VMID. It is nil if the caller can read of none.
 func destroyedError(ctx context.Context, c *apiclient.Client, name string) error {
 	query := url.Values{"class": {string(op.GuestDestroy)}, "state": {"succeeded"}, "limit": {"1"}}
@@ -309,8 +312,8 @@ func destroyedError(ctx context.Context, c *apiclient.Client, name string) error
 	}
 
 	last := list.Ops[0]
-	return fmt.Errorf("%s was destroyed on %s, so only a backup can bring it back. To see who approved that: writ audit why %.8s",
-		apiclient.TargetText(last.Target, last.Name), console.Time(last.Since), last.Nonce)
+	return fmt.Errorf("%s %w on %s, so only a backup can bring it back. To see who approved that: writ audit why %.8s",
+		apiclient.TargetText(last.Target, last.Name), errDestroyed, console.Time(last.Since), last.Nonce)
 }
 
 // findInBin returns a guest's entry in the recycle bin, or an error if it has none.

@@ -70,13 +70,18 @@ Exit codes:
 
 // decline declines the orders that the arguments name. A wrong argument doesn't stop it, because the other orders would run.
 func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, reason string) error {
-	nonces, unfound := findToDecline(ctx, c, args)
+	selections, unfound := findToDecline(ctx, c, args)
+	nonces := ordersIn(selections)
+	namesGuest := slices.ContainsFunc(selections, func(s apiclient.Selection) bool { return s.IsGuest })
 	if len(nonces) == 0 {
-		return apiclient.WarnIfUnavailable(unfound, "The request wasn't declined, so "+notDeclined)
+		err := apiclient.WarnIfUnavailable(unfound, "The request wasn't declined, so "+notDeclined)
+		if namesGuest {
+			return withToolWarning(err)
+		}
+		return err
 	}
 
 	var all outcomes
-	namesGuest := slices.ContainsFunc(args, func(arg string) bool { return !apiclient.IsID(arg) })
 	for _, n := range nonces {
 		o := withdrawRequest(ctx, c, n, reason, "Decline it again to be certain.")
 		if o.Problem != nil && o.Problem.Reason == route.ScopeMissing {
@@ -92,25 +97,37 @@ func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, r
 		}
 	}
 
+	for _, s := range selections {
+		all.addRemainder(s)
+	}
+	a.printRemainder(all.remainder)
+
 	if unfound == nil {
 		return a.showOutcomes(all)
 	}
 	return a.showIncomplete(all, unfound)
 }
 
-// findToDecline returns the orders that it has found, and an error for the other arguments.
-func findToDecline(ctx context.Context, c *apiclient.Client, args []string) (nonces []op.Nonce, unfound error) {
+// findToDecline returns a selection for each argument, and an error for those whose orders it hasn't all found.
+func findToDecline(ctx context.Context, c *apiclient.Client, args []string) (all []apiclient.Selection, unfound error) {
 	for _, arg := range args {
 		found, err := c.FindToDecline(ctx, arg)
+		all = append(all, found)
 		unfound = errors.Join(unfound, err)
+	}
+	return all, unfound
+}
 
-		for _, n := range found {
+// ordersIn returns each selected order once.
+func ordersIn(selections []apiclient.Selection) (nonces []op.Nonce) {
+	for _, s := range selections {
+		for _, n := range s.Orders {
 			if !slices.Contains(nonces, n) {
 				nonces = append(nonces, n)
 			}
 		}
 	}
-	return nonces, unfound
+	return nonces
 }
 
 // showIncomplete ends a decline that hasn't found all of its orders. That failure decides the exit code.

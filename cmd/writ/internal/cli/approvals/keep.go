@@ -60,7 +60,7 @@ Exit codes:
 			case err != nil:
 				return err
 			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
-				return warnIfUnavailable(a.keepSeveral(ctx, f.NamingSudoer(), removal, args, reason))
+				return a.keepSeveral(ctx, f.NamingSudoer(), removal, args, reason)
 			case len(machines)+len(containers) > 1:
 				return a.keepNumbered(ctx, f.NamingSudoer(), machines, containers, reason)
 			case len(args) == 0 && guest == (guestFlags{}):
@@ -69,9 +69,9 @@ Exit codes:
 
 			c, g, err := guest.open(ctx, f.NamingSudoer(), args)
 			if err != nil {
-				return warnIfUnavailable(err)
+				return withToolWarning(warnIfUnavailable(err))
 			}
-			return warnIfUnavailable(a.keep(ctx, c, g, reason))
+			return a.keep(ctx, c, g, reason)
 		},
 	}
 
@@ -87,12 +87,15 @@ Exit codes:
 func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) error {
 	o, err := keepOne(ctx, c, g, reason)
 	if err != nil {
-		return err
+		return withToolWarning(warnIfUnavailable(err))
 	}
-	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) {
+
+	err = a.showRequest(o, func(w io.Writer, r *requests.OpRequest) {
 		keptText(w, r, reason)
 		warnOfRotations(w, r)
 	})
+	a.printRemainder(remainder{Warning: o.Warning})
+	return err
 }
 
 func warnOfRotations(w io.Writer, keeps ...*requests.OpRequest) {
@@ -123,6 +126,10 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 	}
 
 	o.Safe = new(o.Request != nil && !onlyDeclined(o.Request) && (o.Request.OrderStatus().GuestKept() || isKept(o.Request.Wait)))
+	if isGone := o.Code == console.ExitPrecondition; !*o.Safe && !isGone {
+		o.Warning = toolWarning
+	}
+
 	if o.Error != "" {
 		o.Error += "; " + request.NotSafe
 	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
@@ -159,10 +166,9 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
 	case onlyDeclined(r) && r.Status.Remedy != "":
-		fmt.Fprintf(w, "declined: the open orders for %s\nStanding orders still cover other calls.\n%s.\n", name, voidAdvice)
+		fmt.Fprintf(w, "declined: the open orders for %s\n%s.\n", name, voidAdvice)
 	case onlyDeclined(r):
-		fmt.Fprintf(w, "declined: the open orders for %s\nThe guest wasn't waiting, so it isn't protected. "+
-			"Standing orders still cover other calls.\n%s.\n", name, voidAdvice)
+		fmt.Fprintf(w, "declined: the open orders for %s\nThe guest wasn't waiting, so it isn't protected.\n%s.\n", name, voidAdvice)
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {

@@ -130,7 +130,7 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 		guests, err = f.find(ctx, c, earliest, a.Err)
 	}
 	if err != nil {
-		return err
+		return withToolWarning(warnIfUnavailable(err))
 	}
 	return a.keepAll(ctx, c, guests, reason)
 }
@@ -201,7 +201,11 @@ func (t keepTarget) keep(ctx context.Context, c *apiclient.Client, reason string
 		code = console.ExitUsage
 	}
 	problem := &route.Problem{Reason: route.NotFound, Detail: err.Error()}
-	return requestOutcome{Safe: new(false), Failure: apiclient.Failure{Problem: problem, Code: code}}
+	o = requestOutcome{Safe: new(false), Failure: apiclient.Failure{Problem: problem, Code: code}}
+	if !errors.Is(err, errDestroyed) {
+		o.Warning = toolWarning
+	}
+	return o
 }
 
 // keepAll keeps guests one after the other. A failure doesn't stop it, because the other guests would be destroyed.
@@ -216,6 +220,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		}
 
 		o := g.keep(ctx, c, reason)
+		all.Warning = cmp.Or(all.Warning, o.Warning)
 		if o.Code != console.ExitOK {
 			failed = append(failed, cmp.Or(g.name, strconv.Itoa(g.VMID)))
 		} else if onlyDeclined(o.Request) {
@@ -233,6 +238,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []keepTar
 		}
 	}
 
+	a.printRemainder(all.remainder)
 	if !a.JSON {
 		fmt.Fprintln(a.Out, keptSummary(len(guests), declined, failed))
 		warnOfRotations(a.Out, kept...)

@@ -24,6 +24,8 @@ type requestOutcome struct {
 	Order op.Nonce `json:"order,omitempty"`
 	// Safe is only set by a keep: no earlier order can destroy the guest any more.
 	Safe *bool `json:"safe,omitempty"`
+	// Warning is only set by a keep that has left its guest to standing orders.
+	Warning string `json:"warning,omitempty"`
 	apiclient.Failure
 }
 
@@ -59,6 +61,7 @@ func (a *app) showRequest(o requestOutcome, text func(w io.Writer, r *requests.O
 // outcomes is the output of commands that change several requests.
 type outcomes struct {
 	Requests []requestOutcome `json:"requests"`
+	remainder
 }
 
 // addOutcome adds an outcome, and prints it unless the output is JSON.

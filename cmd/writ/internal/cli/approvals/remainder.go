@@ -1,0 +1,59 @@
+package approvals
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+// toolWarning follows a no to a guest that has recorded no keep. It needs no lookup, which could fail or take long.
+const toolWarning = "Unless the guest is kept, a tool with a standing order can still take it: to prevent that, run writ freeze"
+
+// A remainder is what a no to a guest hasn't stopped.
+type remainder struct {
+	Skipped []apiclient.NamedOrder `json:"skipped,omitempty"`
+	Warning string                 `json:"warning,omitempty"`
+}
+
+// addRemainder adds what is left of one argument after all declines.
+func (all *outcomes) addRemainder(s apiclient.Selection) {
+	for _, skipped := range s.Skipped {
+		isNamedByOtherArgument := slices.ContainsFunc(all.Requests, func(o requestOutcome) bool { return o.Order == skipped.Nonce })
+		if !isNamedByOtherArgument {
+			all.Skipped = append(all.Skipped, skipped)
+		}
+	}
+
+	keptGuest := func(o requestOutcome) bool {
+		return slices.Contains(s.Orders, o.Order) && o.Request != nil && o.Request.OrderStatus().GuestKept()
+	}
+	if s.IsGuest && !slices.ContainsFunc(all.Requests, keptGuest) {
+		all.Warning = toolWarning
+	}
+}
+
+// printRemainder prints nothing if the output is JSON, which has the remainder's members.
+func (a *app) printRemainder(r remainder) {
+	if a.JSON {
+		return
+	}
+
+	w := console.SafeWriter{W: a.Out}
+	for _, o := range r.Skipped {
+		fmt.Fprintf(w, "Skipped: %s has ended, and is for another guest. To prevent a repeat, run writ decline %.8s\n", o, string(o.Nonce))
+	}
+	if r.Warning != "" {
+		fmt.Fprintln(w, r.Warning)
+	}
+}
+
+// withToolWarning adds the warning to the error of a no, unless its guest is gone.
+func withToolWarning(err error) error {
+	if errors.Is(err, errDestroyed) {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, toolWarning)
+}
