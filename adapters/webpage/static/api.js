@@ -94,7 +94,7 @@ function json(text) {
 // invalid. A problem with an intent already names its field.
 export function textOf(problem) {
   const fields = (problem.errors ?? []).map(({ location, message }) =>
-    [location.replace(/^body\.(intent\..*)?/, ''), message].filter(Boolean).join(': '));
+    [location.replace(/^body\.(intent\..*)?|^path\..*/, ''), message].filter(Boolean).join(': '));
   const text = fields.length > 0 ? fields.join('; ') : plain(problem.message);
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.!?]$/.test(text) ? '' : '.'}`;
 }

@@ -181,7 +181,7 @@ function frame(part) {
   who.textContent = session?.by === 'local' ? 'You' : session?.person ?? session?.name ?? '';
   mark(who, part === 'you');
   document.getElementById('agent').textContent = session?.audience?.split('/')[0] ?? '';
-  foot.hidden = !reads;
+  foot.hidden = !reads || part === 'record';
   if (reads) showAudit();
 }
 

@@ -37,7 +37,7 @@ export function durationText(ms) {
 }
 
 /** @param {OpEvent[]} events of one attempt */
-function timing(events) {
+export function timing(events) {
   const start = events.find(e => e.type === 'OpStarted');
   const end = events.find(e => e.type === 'OpSucceeded' || e.type === 'OpFailed');
   if (!start) return 'duration unknown';
@@ -68,13 +68,14 @@ function addLateNo(groups, no) {
  * @param {OpEvent[]} events
  * @param {boolean} kept whether its end has kept a guest
  * @param {import('./lateno.js').LateNo[]} [noes]
+ * @param {string} [name] its guest's
  */
-export function storyByAttempt(before, events, kept, noes = []) {
+export function storyByAttempt(before, events, kept, noes = [], name = '') {
   const days = new Set([...before, ...events, ...noes].map(({ at }) => dayText(new Date(at))));
   const dated = days.size > 1;
 
   const groups = byAttempt(events);
-  const lines = groups.map(group => storyOf(group.events, kept));
+  const lines = groups.map(group => storyOf(group.events, kept, name));
   for (const no of noes) addLateNo(lines, no);
 
   const attempts = groups.map(({ number, events: own }, i) => element('div', { key: `from ${own[0].revision}`, class: 'attempt' },

@@ -105,7 +105,7 @@ function doubtOf({ problem, incomplete = [], caught_up: caughtUp }) {
   if (problem) return `This list can’t be read now. ${textOf(problem)}`;
 
   const behind = caughtUp === false ? ['This list is behind the record, so rows may be missing.'] : [];
-  return [...incomplete.map(fullStop), ...behind].join(' ');
+  return [...incomplete.map(gap => fullStop(gap)), ...behind].join(' ');
 }
 
 /**

@@ -52,7 +52,8 @@ function whyDecline(status, submitter) {
   const isHalfDone = outcome === 'failed' && effect !== 'none';
   const isStoppedByTool = outcome === 'declined' && status.standing_order && status.ended_by === submitter;
   if (!guest && (isHalfDone || isStoppedByTool)) {
-    return { title: 'It can be ordered again', more: 'If you decline, a tool’s repeat needs approval, and approvers see your objection.' };
+    const repeat = status.standing_order ? 'the tool’s repeat needs approval, and approvers' : 'the approvers of a new request';
+    return { title: 'It can be ordered again', more: `If you decline, ${repeat} see your objection.` };
   }
   return reachOfNo(status);
 }

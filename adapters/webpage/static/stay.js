@@ -26,7 +26,7 @@ export const isMoving = g => isLeaving(g) || guestState(g) === 'entering';
 
 // keptText says what a keep has done, by the state that the service has recorded.
 export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
-  const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why);
+  const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why, g.name);
   const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
   return `${targetText(g)} ${done}. ${more}`.trim();
 }
@@ -118,7 +118,8 @@ export function keeper({ session, signal }, draw, look) {
     button: g =>
       takesKeep(g) && mayWithdraw(g, session) &&
         element('button', {
-          type: 'button', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`, onclick: () => keep(g),
+          type: 'button', class: 'keep', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`,
+          onclick: () => keep(g),
         },
           icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
     // bursts has a button for each group of guests that were removed together.
@@ -190,7 +191,7 @@ export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
-  const more = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', guestWhy(state, g.why)]
+  const more = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', guestWhy(state, g.why, g.name)]
     .filter(Boolean).join(' ');
   return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),

@@ -3,11 +3,11 @@
 import { byDay, time } from './time.js';
 import { element } from './element.js';
 import { isCaller, isUnexpected, obstaclesIn } from './phrases.js';
-import { capital, fullStop, listText, quotedReason } from './words.js';
+import { fullStop, listText, quotedReason } from './words.js';
 
 const people = signers => listText([...new Set((signers ?? []).map(s => s.person))]);
 
-const settledBy = r => r ? ` ${capital(people(r.signers))} settled it: “${r.reason}”.` : '';
+const settledBy = r => r ? ` ${people(r.signers)} settled it: “${r.reason}”.` : '';
 
 const machineText = seen => seen?.smbios_uuid ? `SMBIOS UUID ${seen.smbios_uuid}` : seen?.name ?? '';
 
@@ -55,10 +55,10 @@ const tellers = {
       text: `${failures[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
       exact: (e.resolution ? e.evidence?.reasons : e.log_tail)?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
-  OpVoided: (e, { kept }) =>
+  OpVoided: (e, { kept, name }) =>
     [{ text: isCaller(e.voided_by)
       ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.`
-      : `${fullStop(e.reason)} It can never run.` }],
+      : `${fullStop(e.reason, name)} It can never run.` }],
   OpFenced: e => [{
     text: !e.protection ? 'writ holds a late call back.'
       : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late call.'
@@ -68,11 +68,11 @@ const tellers = {
     [{ text: `${e.lifted ? 'writ removed the protection' : 'The protection is left to people'}: ${fullStop(e.reason)}` }],
 };
 
-// storyOf returns what happened in an operation, in order. `kept` says that its end has kept a guest.
-export const storyOf = (events, kept) => events.flatMap(({ at, type, data, revision }) => {
+// storyOf returns what happened in an operation, in order. `kept` says that its end has kept a guest, and `name` is that guest's.
+export const storyOf = (events, kept, name = '') => events.flatMap(({ at, type, data, revision }) => {
   const signed = events.some(e => e.type === 'OpStarted' && e.data?.signers?.length > 0 && !e.data.standing);
-  const lines = (data && tellers[type]?.(data, { kept, signed })) || [{ text: `${type}, which this page can’t read.` }];
-  return lines.map((line, i) => ({ at, key: `${revision}.${i}`, ...line }));
+  const lines = (data && tellers[type]?.(data, { kept, signed, name })) || [{ text: `${type}, which this page can’t read.` }];
+  return lines.map((line, i) => ({ at, key: `${revision}.${i}`, event: i === lines.length - 1 && type, ...line }));
 });
 
 // storyOfRequest returns what happened before that, if there was a request.
@@ -95,7 +95,12 @@ export const storyOfRequest = request => [
 export function story(lines, dated = false) {
   return byDay(lines, line => line.at).map(([day, of], _, days) => [
     (dated || days.length > 1) && element('h3', { key: day }, day),
-    element('ol', { class: 'story', key: `on ${day}` }, of.map(({ at, key, text, exact, colour }) => element('li', { key, class: colour },
-      time(at, 'seconds'), element('div', {}, colour === 'final' ? element('b', {}, text) : text, exact && element('code', {}, exact))))),
+    element('ol', { class: 'story', key: `on ${day}` }, of.map(storyLine)),
   ]);
 }
+
+const storyLine = ({ at, key, text, event, exact, colour }) => element('li', { key, class: colour }, time(at, 'seconds'),
+  element('div', {},
+    colour === 'final' ? element('b', {}, text) : text,
+    event && [' ', element('span', { class: 'event' }, event)],
+    exact && element('code', {}, exact)));

@@ -181,7 +181,7 @@ export function interruptionOf({ class: name, plan: { stops } }) {
 // name that the guest had when people signed.
 export function whyText(op, before) {
   if (mayHaveRun(op)) return mayHaveRunText;
-  if (op.state === 'voided') return op.ended_by ? quotedReason(op.status?.why || op.detail) : fullStop(op.detail ?? '');
+  if (op.state === 'voided') return op.ended_by ? quotedReason(op.status?.why || op.detail) : fullStop(op.detail ?? '', op.name);
   if (isRetried(op)) return fullStop(op.status.why ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
   if (op.state === 'succeeded' && op.status?.why) return fullStop(op.status.why);
@@ -213,8 +213,12 @@ export function named(text, { name } = {}) {
   return [text.slice(0, at), element('span', { class: 'guest' }, name), text.slice(at + name.length)];
 }
 
-// capital begins a text with a capital letter, unless it begins with a field's name, such as expires_at.
-export const capital = text => /^[a-z]+[_.][\w.]+:/.test(text) ? text : text.slice(0, 1).toUpperCase() + text.slice(1);
+// capital begins a text with a capital letter, unless it begins with the given name, with another name such as build-14, or
+// with a field such as expires_at.
+export function capital(text, name = '') {
+  const beginsWithName = (name && text.startsWith(`${name} `)) || /^[a-z][\w.-]*\d|^[a-z]+[_.][\w.]+:/.test(text);
+  return beginsWithName ? text : text.slice(0, 1).toUpperCase() + text.slice(1);
+}
 
 const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('|'), 'g');
 
@@ -229,16 +233,17 @@ export function plain(text) {
 }
 
 // fullStop makes a sentence of a text of the service.
-export const fullStop = text => text && `${capital(plain(text))}${/[.!?”]$/.test(text) ? '' : '.'}`;
+export const fullStop = (text, name = '') => text && `${capital(plain(text), name)}${/[.!?”]$/.test(text) ? '' : '.'}`;
 
 /**
  * guestWhy makes a sentence of why a guest is in its state. After a keep, that begins with a person's reason, whose words stay.
  * @param {string | undefined} state
  * @param {string} why
+ * @param {string} name the guest's
  */
-export function guestWhy(state, why = '') {
-  if (state !== 'leaving' && state !== 'kept') return fullStop(why);
-  return why && `${capital(withReadersTimes(why))}${/[.!?”]$/.test(why) ? '' : '.'}`;
+export function guestWhy(state, why = '', name = '') {
+  if (state !== 'leaving' && state !== 'kept') return fullStop(why, name);
+  return why && `${capital(withReadersTimes(why), name)}${/[.!?”]$/.test(why) ? '' : '.'}`;
 }
 
 // sentence begins with a capital letter, unless it begins with a guest's name.

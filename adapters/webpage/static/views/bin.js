@@ -150,7 +150,7 @@ export async function show(place, _params, context) {
       element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
         offersNow && waitsForItsDay(g) &&
           element('button', {
-            type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`,
+            type: 'button', key: 'now', class: 'destroy', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`,
             onclick: () => destroyNow(g),
           }, 'Destroy now'))));
   }
@@ -160,7 +160,7 @@ const noBackup = () => element('small', { class: 'look' }, element('span', { cla
 
 // dayOf says when a guest is destroyed, and what is missing for that.
 function dayOf(g) {
-  const why = element('small', {}, guestWhy(guestState(g), g.why)), reach = reachOfNo(g.status);
+  const why = element('small', {}, guestWhy(guestState(g), g.why, g.name)), reach = reachOfNo(g.status);
   if (holdText(g)) return [stateText('look', holdText(g)), g.why && why];
   switch (guestState(g)) {
     case 'leaving': return ['Never, because it was kept', why];

@@ -85,7 +85,7 @@ export async function show(place, _params, context) {
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
         next && element('p', { key: 'next' },
           element('button', { type: 'button', onclick: () => { pages++; look(); } }, 'Show more requests')),
-        byDay(ended.ops, o => o.since ?? o.began)
+        byDay(newestEndFirst(ended.ops), endOf)
           .map(([day, ops], i, all) => section(day === 'Today' ? 'Earlier today' : day, ops.map(endedRow),
             i === all.length - 1 && element('p', { class: 'more' }, element('a', { href: '#/ops' }, 'All activity'))))),
       element('aside', {},
@@ -110,10 +110,10 @@ const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h
       element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)),
       g.size > 0 && `, ${sized(g.size)}`,
       lacksApproval(g) && [element('br'), stateText('look', missingText(g))],
-      guestState(g) === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
+      guestState(g) === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why, g.name))]))])),
   guests.filter(g => guestState(g) === 'stranded' || holdText(g)).slice(0, 5).map(g => element('p', { key: g.nonce },
     element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', holdText(g) || 'Stranded'),
-    holdText(g) && g.why && [element('br'), element('small', {}, fullStop(g.why))])),
+    holdText(g) && g.why && [element('br'), element('small', {}, fullStop(g.why, g.name))])),
   element('p', { class: 'more' },
     guests.length === 1 ? keep.button(guests[0]) : element('a', { href: '#/bin' }, `Keep one of these ${guests.length}`)));
 
@@ -143,6 +143,11 @@ export function newsOf({ yours, unsettled, others, running, known, partly, block
   return { headline, more: unsettled.length > 0 ? `Start with this one: ${questionText(unsettled[0])}` : rest };
 }
 
+const endOf = op => op.since ?? op.began;
+
+// The service sorts operations by their start, but the rows show their end.
+export const newestEndFirst = ops => ops.toSorted((a, b) => Date.parse(endOf(b)) - Date.parse(endOf(a)));
+
 const standstill = 'Nothing can run now';
 
 // attentionOf returns the service's list of what needs attention. A list that can't be read is an entry itself.
@@ -154,7 +159,7 @@ const steps = ({ recycle_bin: waits }) =>
   element('section', { key: 'steps' }, element('h2', {}, 'What happens to a request'), element('ol', { class: 'list checks' }, [
     ['Somebody requests an operation', 'They say which guest, and why. Nothing happens yet.'],
     ['Others approve or decline it', 'They read what would be lost, and approve with a passkey.'],
-    ['writ carries it out once', 'It checks first that it is still the same guest.'],
-    ...waits ? [['A destroyed guest can still be kept', 'It waits in the recycle bin, and one click brings it back.']] : [],
+    ...waits ? [['A removed guest waits in the recycle bin', 'Until its time is up, one click brings it back.']] : [],
+    ['writ carries it out once', 'It checks first that it is still the same guest. After that, there is no undo.'],
   ].map(([title, text], i) => element('li', { class: 'quiet' }, element('span', { class: 'mark' }, i + 1),
     element('div', {}, element('b', { class: 'what' }, title), element('p', {}, text))))));

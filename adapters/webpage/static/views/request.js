@@ -147,7 +147,7 @@ export async function show(place, [nonce], context) {
         !isOpen(request) && outcome !== 'expired' && (by || !mayHaveRun(request)) &&
           [by ? `${by} ${outcome} it ` : 'It ended ',
             time(request.status?.ended_at ?? request.ended_at),
-            by ? `${quotedReason(request.why || request.status.why, ': ')}. ` : `: ${fullStop(request.why)} `],
+            by ? `${quotedReason(request.why || request.status.why, ': ')}. ` : `: ${fullStop(request.why, request.name)} `],
         approved() && [
           `${haveApproved()} `,
           stay ? fateText(request.status) : waitsFor(request),

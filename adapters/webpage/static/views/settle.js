@@ -52,7 +52,7 @@ export async function show(place, [nonce, handedOn], context) {
   // advice shows the next step, and where to look in Proxmox VE.
   function advice() {
     const { guest, node } = item.target;
-    return element('section', { key: 'advice' }, element('h2', {}, 'What to do'), nextStep(item),
+    return element('section', { key: 'advice', class: 'advice' }, element('h2', {}, 'What to do'), nextStep(item),
       session.proxmox_url && node && element('p', { class: 'links', key: 'host' },
         guest && inHost(session, `${guest.type}/${guest.vmid}`, {}, 'Open the guest in Proxmox VE'),
         inHost(session, `node/${node}:=tasks`, {}, `Open the tasks of ${node}`)));

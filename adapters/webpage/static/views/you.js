@@ -70,7 +70,7 @@ export async function show(place, [from], context) {
             state.made && awaited ? 'It can sign once the terminal has its number.'
               : state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.'
                 : 'A passkey on your phone, computer or security key approves requests, and signs you in.')),
-        state.made && made(keys.length > 0), passkeys(keys)),
+        state.made && made(keys.length > 0, roles.length > 0), passkeys(keys)),
       element('aside', {},
         element('section', {}, element('h2', {}, local ? 'Local access' : session.name), factList([
           [
@@ -108,7 +108,7 @@ export async function show(place, [from], context) {
       element('p', { role: 'status', key: 'said', class: 'after' }, state.said));
   }
 
-  function made(hasKeys) {
+  function made(hasKeys, hasRole) {
     const { person, key, credential, origin, number } = state.made;
     if (awaited) {
       return element('section', { class: 'tell', key: 'made' },
@@ -116,13 +116,15 @@ export async function show(place, [from], context) {
         element('p', { class: 'number' }, number.replace('-', ' ')),
         element('p', {}, 'If that terminal isn’t yours, read the number aloud: face to face or on the phone, not in a chat.'));
     }
+    // Only an invitation also gives a role.
+    const command = hasRole ? `writ passkey confirm ${person} ${number}` : `writ invite ${person} --number ${number}`;
     const entry = `{key: "${key} ${person} credential:${credential}", format: webauthn, origins: ["${origin}"]}`;
     return element('section', { class: 'tell', key: 'made' },
       element('h2', {}, 'Read this number to the people who maintain the policy'),
       element('p', { class: 'under' }, 'Face to face or on the phone, not in a chat'),
       element('p', { class: 'number' }, number.replace('-', ' ')),
       element('p', {}, 'They run one command where writ runs:'),
-      element('p', { class: 'after' }, element('code', { class: 'command' }, `writ passkey confirm ${person} ${number}`)),
+      element('p', { class: 'after' }, element('code', { class: 'command' }, command)),
       element('details', {}, element('summary', {}, 'Or they add a line to policy.yaml'),
         element('p', {}, hasKeys ? `Among the keys of ${person}:` : 'Below people:'),
         element('p', { class: 'after' },

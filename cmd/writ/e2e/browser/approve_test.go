@@ -25,7 +25,7 @@ func (p *person) enrols() string {
 	p.t.Helper()
 	p.open("/#/enrol")
 	p.clicks("Make a passkey")
-	p.sees("Read this number", "writ passkey confirm")
+	p.sees("Read this number")
 	return "  " + get[string](p, `document.querySelector('#line').textContent`) + "\n"
 }
 

@@ -124,7 +124,7 @@ func TestPageRecordsANoAfterHalfADestroy(t *testing.T) {
 	nonce := asksForNew(s, alice, 105)
 	approvesShop(bob, nonce)
 
-	declinesIn(alice, "request", nonce, "It can be ordered again")
+	declinesIn(alice, "request", nonce, "the approvers of a new request see your objection")
 	declinesIn(bob, "op", nonce, "It can be ordered again")
 	bob.sees("alice said no after it had ended", "bob said no after it had ended")
 }

@@ -107,8 +107,11 @@ func TestTheRecordIsVerifiedOnThePage(t *testing.T) {
 	alice.sees("Alarms", "None.", "writ audit verify")
 	alice.clicks("Check it now")
 	alice.sees("The record is sound", "Yes, checked today at", "one signature verified", "Check it again")
-	alice.until("sees it at the foot of each page",
-		`() => flat(document.querySelector('#foot').innerText).startsWith('the record is sound, checked today at')`)
+	if !get[bool](alice, `document.querySelector('#foot').hidden`) {
+		t.Error("the record's page links to itself")
+	}
+	alice.until("sees it at the foot of the other pages",
+		`() => flat(document.querySelector('#foot').textContent).startsWith('the record is sound, checked today at')`)
 	if !get[bool](alice, `fetch([...document.querySelectorAll('a')].find(a => a.innerText.startsWith('The whole report')).href).then(a => a.json()).then(r => r.sound)`) {
 		t.Error("the link to the report does not lead to it")
 	}

@@ -14,7 +14,7 @@ func TestPasskeyWithoutSignIn(t *testing.T) {
 	p.sees("Your passkeys")
 	p.fills("Your name, as the policy has it", "bob")
 	p.clicks("Make a passkey")
-	p.sees("writ passkey confirm bob")
+	p.sees("writ invite bob --number")
 	p.clicks("Or they add a line")
 	p.sees("bob: {keys: [{key:", " bob credential:")
 }

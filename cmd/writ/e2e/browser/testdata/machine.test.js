@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { byAttempt, durationText } from '../static/attempts.js';
+import { byAttempt, durationText, timing } from '../static/attempts.js';
 import { arrows, pathOf, states } from '../static/machine.js';
 
 const { machine } = JSON.parse(readFileSync('known.json', 'utf8'));
@@ -38,4 +38,10 @@ test('an unreadable event stays with its attempt, and a void has none', () => {
 test('durations round into the next unit', () => {
   const texts = [0, 999, 2340, 59_990, 245_000, 3_599_900].map(ms => durationText(ms).replaceAll('\u00a0', ' '));
   assert.deepEqual(texts, ['0 ms', '999 ms', '2.3 s', '1 min 0 s', '4 min 5 s', '1 h 0 min']);
+});
+
+test('an attempt says if it was finished in a later term', () => {
+  const event = (type, epoch) => ({ type, at: '2026-11-23T09:00:00Z', data: { agent: 'lab', epoch } });
+  const recovered = [1, 2, 0].map(epoch => timing([event('OpStarted', 1), event('OpFailed', epoch)]).includes('restart'));
+  assert.deepEqual(recovered, [false, true, false]);
 });

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 
 import { textOf } from '../static/api.js';
-import { newsOf } from '../static/views/now.js';
+import { newestEndFirst, newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
@@ -344,4 +344,20 @@ test('a destroy by a lost attempt is not blamed on a user', () => {
 
   assert.match(outsideText(destroy), /carol@pve/);
   assert.match(outsideText({ ...destroy, lost_attempt: true }), /^writ .* restored/);
+});
+
+test('sentences keep the spelling of names', () => {
+  assert.equal(fullStop('build-14 is in use again'), 'build-14 is in use again.');
+  assert.equal(whyText({ state: 'voided', name: 'wiki', detail: 'wiki is in use again' }), 'wiki is in use again.');
+  assert.equal(fullStop('the guest is locked', 'wiki'), 'The guest is locked.');
+});
+
+test('ended operations are sorted by the time that their rows show', () => {
+  const ops = [47, 45, 46].map(minute => ({ minute, since: `2026-11-23T22:${minute}:00Z` }));
+  assert.deepEqual(newestEndFirst(ops).map(op => op.minute), [47, 46, 45]);
+});
+
+test('the timeline names each event once', () => {
+  const lines = storyOf([{ type: 'OpLaunching', revision: 1, data: { request: {} } }, { type: 'OpTaskRunning', revision: 2, data: {} }]);
+  assert.deepEqual(lines.map(line => line.event).filter(Boolean), ['OpLaunching', 'OpTaskRunning']);
 });
