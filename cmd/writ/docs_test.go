@@ -347,23 +347,78 @@ func TestManualRunsTheThreeMainClasses(t *testing.T) {
 	block, _, _ = strings.Cut(block, "```\n")
 	block = strings.ReplaceAll(block, "127.0.0.1:7426", porttest.Free(t))
 
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	shell := exec.CommandContext(ctx, "bash", "-e")
-	shell.Dir, shell.WaitDelay = t.TempDir(), 10*time.Second
-	shell.Env = append(os.Environ(), config.ListenVariable+"="+porttest.Free(t))
-	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) }
-	shell.Stdin = strings.NewReader("trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n" + block + "curl -s $sim/sim/effects\n")
-	said, err := shell.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, said)
-	}
+	said := runInShell(t, block+"curl -s $sim/sim/effects\n")
 	for _, once := range []string{
 		`succeeded .* 1 +guest-destroy `, `succeeded .* 1 +storage-wipe `, `succeeded .* 1 +restore-overwrite `,
 		`"guest-destroyed"`, `"pool-destroyed"`, `"guest-restored"`, `(?m)^SOUND`,
 	} {
 		if n := len(regexp.MustCompile(once).FindAll(said, -1)); n != 1 {
 			t.Errorf("got %s %d times, want once:\n%s", once, n, said)
+		}
+	}
+}
+
+// runInShell runs commands in an empty folder, and stops their background jobs.
+func runInShell(t *testing.T, commands string) []byte {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+
+	shell := exec.CommandContext(ctx, "bash", "-e")
+	shell.Dir, shell.WaitDelay = t.TempDir(), 10*time.Second
+	shell.Env = append(os.Environ(), config.ListenVariable+"="+porttest.Free(t))
+	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) }
+	shell.Stdin = strings.NewReader("trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n" + commands)
+
+	said, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+	return said
+}
+
+func TestManualsStandingOrderHasUndo(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	needTools(t, "bash", "curl")
+	_, section, _ := strings.Cut(read(t, filepath.Join(repository, "docs", "gateway.md")), "\n### Make one\n")
+	blocks := regexp.MustCompile("(?s)```\n(.*?)```").FindAllStringSubmatch(section, 3)
+	role, terms, commands := blocks[0][1], blocks[1][1], blocks[2][1]
+
+	said := runInShell(t, strings.NewReplacer(
+		"SIM", porttest.Free(t), "GATEWAY", porttest.Free(t), "TERMS", terms,
+		"ROLE", strings.ReplaceAll(role, "\n", "\n  "), "COMMANDS", strings.ReplaceAll(commands, "--key ~/.ssh/", "--yes --key "),
+	).Replace(`
+writ pvesim --dir sim --http --listen SIM &
+for person in alice bob; do writ keygen --out writ_$person --person $person --no-passphrase; done
+writ init --pvesim sim
+curl -s SIM/sim/guests -d '{"vmid":105,"name":"old","disks":["local-lvm:1"],"macs":[""]}'
+cat >policy.yaml <<END
+version: 1
+people:
+  alice: {keys: [{key: $(cat writ_alice.pub), format: ssh}]}
+  bob: {keys: [{key: $(cat writ_bob.pub), format: ssh}]}
+roles:
+  ROLE
+END
+cat >terms.yaml <<END
+TERMS
+END
+export WRIT_SERVE_PROXMOX_LISTEN=GATEWAY
+writ gateway client add terraform --credential 'writ@pve!writ' --yes
+writ serve &
+curl -sf --retry 60 --retry-delay 1 --retry-all-errors $WRIT_LISTEN/readyz
+COMMANDS
+tool="Authorization: PVEAPIToken=writ@pve!writ=$(cat sim/pvesim-token-secret)"
+curl -sf -X DELETE -H "$tool" GATEWAY/api2/json/nodes/pve1/qemu/105
+until writ bin | grep 'old.* waiting'; do :; done
+writ --json bin
+writ keep old
+`))
+
+	for _, want := range []string{`"will_run":true`, "kept: "} {
+		if !strings.Contains(string(said), want) {
+			t.Errorf("%s is missing:\n%s", want, said)
 		}
 	}
 }

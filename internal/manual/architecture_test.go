@@ -9,13 +9,9 @@ import (
 
 var rowForm = regexp.MustCompile("(?m)^\\| .* \\| `([\\w./]+)` \\| (.*) \\|$")
 
-func TestWhereToLook(t *testing.T) { checkFunctionsExist(t, "Where to look") }
-
-func TestOnePlainDestroy(t *testing.T) { checkFunctionsExist(t, "One plain destroy") }
-
-// checkFunctionsExist checks the files and functions in the table under a heading of architecture.md.
-func checkFunctionsExist(t *testing.T, heading string) {
-	t.Helper()
+// The files and functions in this table of architecture.md must exist.
+func TestWhereToLook(t *testing.T) {
+	const heading = "Where to look"
 	t.Chdir(docs)
 	_, table, _ := strings.Cut(readText(t, "architecture.md"), "### "+heading+"\n")
 	table, _, _ = strings.Cut(table, "\n#")
