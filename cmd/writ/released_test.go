@@ -118,7 +118,7 @@ func (r *released) run(t *testing.T, code int, args ...string) []byte {
 }
 
 // repeatWarning matches the warning of a repeat in a recorded answer. It ends when its writ expires.
-var repeatWarning = regexp.MustCompile(`,"remedy":"If it is repeated before [^"]*"`)
+var repeatWarning = regexp.MustCompile(`,"remedy":"(If it is repeated before|The file is valid until|A new request needs) [^"]*"`)
 
 // corrected are counts that the audit of a release got wrong.
 var corrected = map[string]map[string]any{

@@ -95,7 +95,7 @@ func (in *Streams) addFailure(s *Status) {
 	if s.StandingOrder != "" {
 		s.Remedy = "If its caller repeats it, it can run again under the standing order. " + stop
 	} else if doc, signed := in.document(); signed {
-		s.Remedy = "If it is repeated before " + doc.ExpiresAt.UTC().Format(time.RFC3339) + ", it can run again without a new approval. " + stop
+		s.Remedy = in.repeatWarning(doc.ExpiresAt) + stop
 	}
 }
 

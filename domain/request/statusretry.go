@@ -1,6 +1,8 @@
 package request
 
 import (
+	"time"
+
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -36,8 +38,23 @@ func (in *Streams) retryStep(s *Status) string {
 		return "repeat the call at the gateway. It needs a new approval"
 	case s.StandingOrder != "" || len(s.ApprovedBy) == 0:
 		return "repeat the call that ordered it"
-	case in.Request.Made != nil && in.Op.Payload == in.Request.Made.DocumentSHA256:
+	case in.ranAsRequested():
 		return newRequest
 	}
 	return "submit the same file again"
+}
+
+// ranAsRequested reports whether the op has run the document of a request, and not a file.
+func (in *Streams) ranAsRequested() bool {
+	return in.Request.Made != nil && in.Op.Payload == in.Request.Made.DocumentSHA256
+}
+
+// repeatWarning says who can run a failed op again with the approvals that it already has.
+func (in *Streams) repeatWarning(expires time.Time) string {
+	until := expires.UTC().Format(time.RFC3339)
+	if !in.ranAsRequested() {
+		return "The file is valid until " + until + ", so it can run again if any caller submits it. "
+	}
+	return "A new request needs a new approval. This one stays approved until " + until +
+		", but it can run again only if its requester repeats the same call at the gateway, or a program submits its signed writ. "
 }

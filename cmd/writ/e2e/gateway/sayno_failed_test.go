@@ -59,9 +59,12 @@ func (c repeatable) fail(w *servicetest.World) op.Nonce {
 		w.T.Fatalf("got %+v, %v; want a failure without effect, and how to stop a repeat", s, err)
 	}
 
-	step := "make a new request"
+	step, repeater := "make a new request", "its requester"
 	if s.StandingOrder != "" {
-		step = "repeat the call"
+		step, repeater = "repeat the call", "its caller"
+	}
+	if !strings.Contains(s.Remedy, repeater) {
+		w.T.Errorf("got the warning %q, want it to name %s", s.Remedy, repeater)
 	}
 	if !strings.Contains(s.ToRetry, step) {
 		w.T.Errorf("got the advice %q, want %q", s.ToRetry, step)
