@@ -43,6 +43,7 @@ var groups = []struct {
 // synonyms are the words that people try in place of a command's name.
 var synonyms = map[string][]string{
 	"keep":        {"undo"},
+	"decline":     {"cancel"},
 	"request":     {"remove", "destroy", "delete"},
 	"events":      {"subscribe"},
 	"audit":       {"replay"},
@@ -107,9 +108,8 @@ func newDemoCmd(c *console.Console) *cobra.Command {
 		Use:   "demo",
 		Short: "See in ten seconds what writ does, on a simulated cluster",
 		Long: `Starts a simulated Proxmox VE cluster and the complete service in this process, connects them over
-HTTP on loopback, and plays ten scenes. Each one ends with claims that are checked against the
-simulated host's own account, and against the ledger as an auditor gets it. The exit code is 0 if
-all claims hold.
+HTTP on loopback, and plays eleven scenes. Each one ends with checks against the simulated host's
+own record, and against the ledger as an auditor gets it. The exit code is 0 if all checks pass.
 
 Nothing stays behind. --keep leaves everything running.`,
 		Args: console.NoArgs,

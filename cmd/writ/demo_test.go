@@ -81,7 +81,7 @@ var variable = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\d\s+\d\d:\d\d:\d\d\s+UTC`), "DATE"},
 	{regexp.MustCompile(`\b1\d{9}\b`), "UNIXTIME"},
 	// Where the lines break depends on the date.
-	{regexp.MustCompile(`there\s+on\s+\d+\s+\w+\s+\d\d:\d\d\s+UTC,\s+and\s+this\s+is\s+(\S+)[^…]*…`), "there on DAY, and this is $1 …"},
+	{regexp.MustCompile(`there\s+on\s+\d+\s+\w+\s+\d\d:\d\d\s+UTC,\s+and\s+this\s+is\s+(\S+)[^0-9]*107`), "there on DAY, and this is $1 ADVICE"},
 }
 
 func TestDemoOutput(t *testing.T) {

@@ -127,9 +127,15 @@ roles:
 
 	e.do("plan web-1", 0, "virtual machine 100")
 	e.do("request web-1 web-9 --reason x", 1, `there is no guest "web-9"`)
+	e.do("request web-1 --reason old server", 1, `there is no guest "server"`, "in quotes")
+	e.do("request web-1 --snapshot pre --reason x", 5, "^malformed: ", "--class .*snapshot-rollback")
+	e.do("request web-1 --class restore-overwrite --reason x", 5, "^malformed: ", "--archive", "No backup")
+	e.do("status web-1", 2, "no order")
 	web := e.request("request web-1 cache-3")
 	e.await("status", "^2 requests wait for your approval(.|\n)*^  "+web+`  guest-destroy of web-1 \(100\), by ben`)
-	e.do("approve web-1 102 --yes --key "+key, 0)
+	e.do("status web-1", 3, "guest-destroy of qemu 100")
+	e.do("status 102", 3, "guest-destroy of lxc 102")
+	e.do("approve web-1 102 --yes --key "+key, 0, "writ status "+web+" --wait end")
 	e.await("status", `^No request waits for your approval(.|\n)*^  web-1 \(100\) is destroyed 20\d\d-\d\d-\d\d \d\d:\d\d UTC$`)
 	e.await("bin", `cache-3.* waiting`)
 	e.await("bin", `web-1.* waiting`)
@@ -159,6 +165,8 @@ roles:
 	e.await("requests show "+now, "^succeeded")
 	e.await("ops --guest cache-3", "^"+now+".* succeeded")
 	e.do("ops show "+now+"…", 0, "OpSucceeded")
+	e.do("ops show cache-3", 0, "^id +"+now)
+	e.do("status cache-3", 0, "^status +succeeded")
 	if said, code := runs(t, "void", now, "--reason", "x"); code != console.ExitRefused {
 		t.Errorf("writ void %s: exit code %d, want to hear that it has run: %s", now, code, said)
 	}
@@ -174,6 +182,7 @@ roles:
 	e.await("requests --all", "^"+web+".* kept ")
 	e.await("ops --guest web-1", "^"+web+".* kept ")
 	e.await("changes --guest web-1", " ben +kept ")
+	e.do("status web-1", 5, "^status +kept")
 	for _, line := range []string{"requests show " + web, "requests --all", "ops --guest web-1", "changes --guest web-1"} {
 		if screen := e.do(line, 0); regexp.MustCompile("withdrawn|voided").MatchString(screen.String()) {
 			t.Errorf("writ %s has another word for the keep:\n%s", line, screen)

@@ -173,3 +173,20 @@ func TestPvesimAddsZFSOnRequest(t *testing.T) {
 		interrupt()
 	}
 }
+
+func TestPvesimFrontPageSaysHowToRemoveAGuest(t *testing.T) {
+	t.Parallel()
+	ready, interrupt := startPvesim(t, "--http")
+	defer interrupt()
+
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := client.Get(ready.URL) //nolint:noctx // the server ends with the test
+	must(t, err)
+	defer resp.Body.Close()
+
+	page, err := io.ReadAll(resp.Body)
+	must(t, err)
+	if resp.StatusCode != http.StatusOK || !strings.Contains(string(page), "writ request") {
+		t.Errorf("got %s: %s", resp.Status, page)
+	}
+}

@@ -374,7 +374,7 @@ func TestInitWithSimulatedCluster(t *testing.T) {
 	cluster := []string{"--dir", at("a cluster"), "--nodes", "pve1,pve2"}
 	first, interrupt := startPvesim(t, cluster...)
 	said := do(0, "init", at("lab"), "--pvesim", at("a cluster"), "--person", "alice", "--key", at("key.pub"))
-	if !strings.Contains(said, "alice may order alone") {
+	if !strings.Contains(said, "alice needs no second person") {
 		t.Errorf("got\n%s\nwant it to say what alice may do", said)
 	}
 	if said := do(0, "policy", "check", at("lab/policy.yaml")); !strings.Contains(said, "no errors") {

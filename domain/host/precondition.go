@@ -88,7 +88,7 @@ func OtherGuest(x signedop.Expect, seen op.Observed) string {
 	case now:
 		before = "an earlier " + now
 	}
-	return fmt.Sprintf("%s was protected. The request was for %s, which had this number before", now, before)
+	return fmt.Sprintf("%s was spared. The request was for %s, which had this number before", now, before)
 }
 
 // plain returns a name without quotes, but with control characters escaped.

@@ -18,22 +18,22 @@ func TestProtectedNamesBothGuests(t *testing.T) {
 		"another guest": {
 			signedop.Expect{Name: "worker-1", SMBIOSUUID: "a"},
 			op.Observed{Found: true, Name: "payments-db", SMBIOSUUID: "b"},
-			"payments-db was protected. The request was for worker-1, which had this number before",
+			"payments-db was spared. The request was for worker-1, which had this number before",
 		},
 		"another container": {
 			signedop.Expect{Name: "ct-1", WritID: "a"},
 			op.Observed{Found: true, Name: "ct-2"},
-			"ct-2 was protected. The request was for ct-1, which had this number before",
+			"ct-2 was spared. The request was for ct-1, which had this number before",
 		},
 		"the same name": {
 			signedop.Expect{Name: "web-3", SMBIOSUUID: "a"},
 			op.Observed{Found: true, Name: "web-3", SMBIOSUUID: "b"},
-			"web-3 was protected. The request was for an earlier web-3, which had this number before",
+			"web-3 was spared. The request was for an earlier web-3, which had this number before",
 		},
 		"an order without a name": {
 			signedop.Expect{SMBIOSUUID: "a"},
 			op.Observed{Found: true, Name: "x\ny", SMBIOSUUID: "b"},
-			`x\ny was protected. The request was for another guest, which had this number before`,
+			`x\ny was spared. The request was for another guest, which had this number before`,
 		},
 		"the same guest, renamed": {
 			signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{Found: true, Name: "new", SMBIOSUUID: "a"}, "",

@@ -46,7 +46,7 @@ func TestNoticesNameAgents(t *testing.T) {
 
 // Among others, this is how people learn that an order would have hit another guest.
 func TestNoticesOfFailuresSayWhy(t *testing.T) {
-	const why = "payments-db was protected. The request was for worker-1, which had this number before"
+	const why = "payments-db was spared. The request was for worker-1, which had this number before"
 	h := op.Header{
 		Nonce: "00112233445566778899aabbccddeeff", OpID: "0a1b", Class: op.GuestDestroy,
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}},

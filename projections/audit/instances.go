@@ -77,7 +77,7 @@ func (c *ChangesOf) Sentences() []string {
 	if len(c.Missing) > 0 {
 		all = append(all, "Missing: any changes of "+instancesText(c.Missing)+", which the ledger names.")
 	}
-	return append(all, "Each instance with a gateway keeps its own changes, even a standby that the ledger doesn't name.")
+	return append(all, "If other instances run a gateway, audit their changes too. The ledger may not name them all.")
 }
 
 func instancesText(names []string) string {

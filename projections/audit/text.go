@@ -23,7 +23,7 @@ func (r *Report) Verdict() string {
 	n := r.findings()
 	switch {
 	case n == 0 && r.Complete:
-		return fmt.Sprintf("SOUND: %s, and all of them hold", plural(r.Counts.Events, "event", "events"))
+		return fmt.Sprintf("SOUND: %s, and all checks passed", plural(r.Counts.Events, "event", "events"))
 	case n == 0:
 		return fmt.Sprintf("NOT READ TO THE END: nothing was found in the first %s", plural(r.Counts.Events, "event", "events"))
 	case r.mayOnlyBeNewer(): // a forged ledger can claim a newer version too, so the findings stay
@@ -73,13 +73,13 @@ func (r *Report) CheckedRows() []Row {
 	of := func(n, all uint64) string { return fmt.Sprintf("%d of %d", n, all) }
 	rows := []Row{
 		{"events with the right form, place, id and chain hash", of(c.Events-min(c.Events, c.Unchecked), c.Events)},
-		{"claims that the gate allowed again, with the same signers", of(c.Claims, c.Attempts)},
-		{"launches that the policy of their time allowed again", of(c.LaunchDecisions, c.Launches)},
+		{"attempts that pass the gate again, with identical signers", of(c.Claims, c.Attempts)},
+		{"calls to the host that the policy at the time allows", of(c.LaunchDecisions, c.Launches)},
 		{"refusals that the gate repeated", of(c.Refusals, c.Refused)},
 		{"signed resolutions", fmt.Sprint(c.Resolutions)},
 		{"valid signatures", fmt.Sprint(c.Signatures)},
 		{"policies", fmt.Sprint(c.Policies)},
-		{"take-overs", fmt.Sprint(c.TakeOvers)},
+		{"starts and take-overs of the service", fmt.Sprint(c.TakeOvers)},
 		{"heartbeats of leaders", fmt.Sprint(c.Alive)},
 		{"adopted tasks", fmt.Sprint(c.Adoptions)},
 		{"requests for approval", fmt.Sprint(c.Requests)},

@@ -213,9 +213,9 @@ func TestApproveFitsOneScreen(t *testing.T) {
 		w.mustRun("request --reason unused", g.flag())
 		clocktest.Pass(settling)
 		said := w.execute(alice, "approve --yes --key", w.keys[alice], g.Name).text
-		inOrder := regexp.MustCompile(`(?s)^ *No backup.*DESTROY.*firewall.*monday.*signed: `)
+		inOrder := regexp.MustCompile(`(?s)^Guest: [^\n]*\n *No backup.*DESTROY.*firewall.*monday.*signed: `)
 		if strings.Count(said, "\n") > 24 || strings.Count(said, g.disk()) != 1 || !inOrder.MatchString(said) {
-			w.T.Errorf("want 24 lines at most, with the warning first, and each loss once:\n%s", said)
+			w.T.Errorf("want 24 lines at most, with the guest and its warning first, and each loss once:\n%s", said)
 		}
 	})
 }

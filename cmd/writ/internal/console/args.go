@@ -67,6 +67,14 @@ func ListByDefault(group *cobra.Command) *cobra.Command {
 	return group
 }
 
+// commandHints say what to use in place of commands that people expect.
+var commandHints = map[string]string{
+	"writ uninstall":     "To remove writ, begin with writ setup --undo (docs/installing.md#remove-it)",
+	"writ bin restore":   "To get a guest back, run writ keep GUEST",
+	"writ audit replay":  "To replay and check the ledger, run writ audit verify",
+	"writ policy reload": "To load the policy, run systemctl reload writ, or send SIGHUP to writ serve",
+}
+
 // unknownCommand returns an error with the names that may be meant.
 func unknownCommand(cmd *cobra.Command, name string) error {
 	cmd.SuggestionsMinimumDistance = min(2, len(name)/2)
@@ -74,8 +82,8 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 	if near := cmd.SuggestionsFor(name); len(near) > 0 {
 		meant = "; did you mean " + strings.Join(near, " or ") + "?"
 	}
-	if name == "uninstall" && !cmd.HasParent() {
-		meant = ". To remove writ, begin with writ setup --undo (docs/installing.md#remove-it)."
+	if hint, ok := commandHints[cmd.CommandPath()+" "+name]; ok {
+		meant = ". " + hint + "."
 	}
 	return Usagef("%s has no command %q%s See %s --help", cmd.CommandPath(), name, cmp.Or(meant, "."), cmd.CommandPath())
 }
@@ -198,7 +206,7 @@ type FlagHints = map[string]string
 
 // synonyms maps flags that people know from other programs to writ's.
 var synonyms = map[string][]string{
-	"since": {"from"}, "vmid": {"qemu", "lxc"}, "n": {"limit"}, "o": {"out"}, "output": {"out"},
+	"since": {"from"}, "to": {"until"}, "vmid": {"qemu", "lxc"}, "n": {"limit"}, "o": {"out"}, "output": {"out"},
 }
 
 // formatFlags choose the output's format in other programs.

@@ -86,7 +86,7 @@ func TestDemoClaimsCanFail(t *testing.T) {
 			if want := "NOT TRUE: " + tt.claim; !strings.Contains(out.String(), want) {
 				t.Errorf("got:\n%s\nwant it to hold %q", out.String(), want)
 			}
-			if !strings.Contains(out.String(), "DID NOT HOLD") {
+			if !strings.Contains(out.String(), "checks FAILED") {
 				t.Errorf("got:\n%s\nwant the end to say that claims did not hold", out.String())
 			}
 		})

@@ -38,7 +38,7 @@ func sceneReaders() scene {
 				return err
 			}
 			w.show.say("GET /v1/events has delivered %d events of ops", len(r.received))
-			w.show.say("GET /v1/applied lists %d spent writs, and GET /v1/recovery lists %d ops in flight",
+			w.show.say("GET /v1/applied lists %d used writs, and GET /v1/recovery lists %d ops in flight",
 				len(r.applied.Nonces), len(r.recovery.Ops))
 			w.show.say("GET /v1/audit/export lets the auditor check %d attempts again", r.report.Counts.Attempts)
 			return nil

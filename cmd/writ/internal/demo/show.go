@@ -118,12 +118,12 @@ func (s *show) answer(to string, got answer) {
 	}
 	s.printf("   %-24s %s\n", to, s.paint(how, fmt.Sprintf("%d %s", got.Status, got.word())))
 	if got.Status != http.StatusOK {
-		s.printf("%s\n", s.paint(paintDim, wrapped(console.ExactTimes(uuidNote.ReplaceAllString(got.Detail, "")), 28, 94, 2)))
+		s.printf("%s\n", s.paint(paintDim, wrapped(console.ExactTimes(identifiers.ReplaceAllString(got.Detail, "")), 28, 94)))
 	}
 }
 
-// uuidNote matches UUIDs in messages, which are too long for the demo.
-var uuidNote = regexp.MustCompile(` \(UUID [0-9a-f-]+\)`)
+// identifiers matches the UUIDs in a message, and its closing list of identifiers that differ. They are too long for the demo.
+var identifiers = regexp.MustCompile(` \(UUID [0-9a-f-]+\)|; expect\..*`)
 
 func (s *show) claim(c claim) {
 	s.object("claim", map[string]any{"claim": c.Text, "holds": c.Holds, "found": c.Found})
@@ -150,12 +150,12 @@ func (s *show) summary(w *world, checked, failed int) {
 	_ = t.Flush() // a failed write shows at the next print
 
 	if failed > 0 {
-		s.printf("\n%s\n", s.paint(paintBad, fmt.Sprintf("%d of %d claims DID NOT HOLD. Do not trust this build; "+
+		s.printf("\n%s\n", s.paint(paintBad, fmt.Sprintf("%d of %d checks FAILED. Do not trust this build; "+
 			"please report it.", failed, checked)))
 		return
 	}
-	s.printf("\n%s\n", s.paint(paintGood, fmt.Sprintf("All %d claims held, "+
-		"checked against the host's own record and the ledger. --json lists them.", checked)))
+	s.printf("\n%s\n", s.paint(paintGood, fmt.Sprintf("All %d checks against the host's own record and the ledger passed.", checked)))
+	s.printf("The ticks above show the main ones, and --json lists them all.\n")
 	if w.Keep {
 		return
 	}
@@ -251,7 +251,7 @@ func eventWords(e op.Event) string {
 		for i, s := range e.Signers {
 			names[i] = s.Person
 		}
-		return fmt.Sprintf("claimed: signed by %s as %s, policy %d", strings.Join(names, " and "), e.Role, e.PolicySerial)
+		return fmt.Sprintf("signed by %s in the role %s", strings.Join(names, " and "), e.Role)
 	case *op.Launching:
 		return fmt.Sprintf("about to send %s %s, once", e.Request.Method, e.Request.Path)
 	case *op.TaskRunning:
@@ -271,17 +271,12 @@ func eventWords(e op.Event) string {
 	return ""
 }
 
-// wrapped wraps and indents text, and truncates it after some lines.
-func wrapped(text string, margin, width, lines int) string {
+// wrapped wraps and indents text.
+func wrapped(text string, margin, width int) string {
 	var b strings.Builder
 	room := 0
 	for _, word := range strings.Fields(text) {
 		if room < len(word)+1 {
-			if lines == 0 {
-				b.WriteString(" …")
-				break
-			}
-			lines--
 			if b.Len() > 0 {
 				b.WriteString("\n")
 			}

@@ -101,7 +101,9 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 	}
 
 	former := readFormer(dir)
-	server, err := sim.Start(pvesim.Listen{Addr: f.Listen, EachNode: f.ListenEach, Plain: f.PlainHTTP, Authority: former.authority})
+	server, err := sim.Start(pvesim.Listen{
+		Addr: f.Listen, EachNode: f.ListenEach, Plain: f.PlainHTTP, Authority: former.authority, Page: frontPage(sim.Handler()),
+	})
 	if err != nil {
 		return ready, nil, err
 	}

@@ -34,6 +34,20 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	describeValidity(w, d, now)
 }
 
+// NameGuest prints a writ's guest, if it has one, so that the warnings that follow have a subject.
+func NameGuest(w io.Writer, d signedop.Document) {
+	g := d.Target.Guest
+	if g == nil {
+		return
+	}
+
+	name := ""
+	if d.Expect.Name != "" {
+		name = " (" + console.OneLine(d.Expect.Name) + ")"
+	}
+	fmt.Fprintf(console.SafeWriter{W: w}, "Guest: %s %d%s\n", g.Type, g.VMID, name)
+}
+
 // describeLosses prints what is lost, and what takes its place.
 func describeLosses(w io.Writer, d signedop.Document, losses []string) {
 	if d.Class.About().Unverified {
@@ -66,12 +80,15 @@ func describeWhen(w io.Writer, d signedop.Document, now time.Time) {
 	if d.AtOnce {
 		describeTerm(w, "Recycle bin", fmt.Sprintf("it is there now (%s), and doesn't wait for its day", d.SetAside.Short()))
 	} else if d.SetAside != "" {
-		describeTerm(w, "Recycle bin", fmt.Sprintf("it waits there first (%s), and can be kept until it is destroyed", d.SetAside.Short()))
+		describeTerm(w, "Recycle bin", "it waits there first, and can be kept until it is destroyed")
 	}
 	describeTerm(w, "Data is lost", withoutBin(d, now))
 }
 
 func describeValidity(w io.Writer, d signedop.Document, now time.Time) {
+	if d.SetAside != "" && !d.AtOnce {
+		describeTerm(w, "Stay in bin", d.SetAside.Short())
+	}
 	if !d.SignedAt.IsZero() {
 		describeTerm(w, "Signed on", unixTime(d.SignedAt.Unix()))
 	}

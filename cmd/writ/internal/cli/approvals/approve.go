@@ -131,13 +131,13 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return err
 	}
 	o := addSignature(ctx, c, signed, "Approve it again: a signature that is on record already changes nothing.")
-	if err := a.showRequest(o, approvedText); err != nil {
-		return err
+	interactive := !a.JSON && console.IsTerminal(a.Out)
+	if o.Request == nil || o.Request.IsOpen() || !interactive {
+		return a.showRequest(o, approvedText)
 	}
 
-	interactive := !a.JSON && console.IsTerminal(a.Out)
-	if o.Request.IsOpen() || !interactive {
-		return nil
+	if err := a.showRequest(o, signedText); err != nil {
+		return err
 	}
 	return a.follow(ctx, c, o.Request)
 }
@@ -177,7 +177,15 @@ func (a *app) follow(ctx context.Context, c *apiclient.Client, r *requests.OpReq
 	return nil
 }
 
+// approvedText prints the result of an approval. If the operation is approved and hasn't ended, it says how to follow it.
 func approvedText(w io.Writer, r *requests.OpRequest) {
+	signedText(w, r)
+	if s := r.OrderStatus(); opOf(r).Code == console.ExitInFlight && !s.LacksApprovals() && !onlyAwaitsDay(r) {
+		fmt.Fprintln(w, followAdvice(r))
+	}
+}
+
+func signedText(w io.Writer, r *requests.OpRequest) {
 	short := op.Nonce(r.Nonce).Short()
 	if r.IsOpen() {
 		fmt.Fprintf(w, "signed: request %s\n", short)

@@ -93,7 +93,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	}
 
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "GUEST\tSTATE\tDUE\tSIZE\tFOR\tREASON")
+	fmt.Fprintln(t, "GUEST\tSTATE\tDUE\tSIZE\tREQUESTER\tREASON")
 	for i := range list.Guests {
 		g, size := &list.Guests[i], "unknown"
 		if g.Size > 0 {

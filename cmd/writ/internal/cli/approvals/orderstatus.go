@@ -35,11 +35,17 @@ func checkOrderArgs(cmd *cobra.Command, args []string, wait string) error {
 		return console.Usagef("--wait %q is not one of %s, %s", wait, untilChange, untilEnd)
 	case len(args) > 1, len(args) == 0 && wait != "":
 		return console.Usagef("give the id of one order, as lists show it")
-	case len(args) == 1 && !apiclient.IsID(args[0]) && files.Stat(args[0]) == nil:
-		return console.Usagef("%q is not an id, and not a file. To find the orders of a guest: writ changes --guest %s",
-			args[0], files.ShellQuote(args[0]))
+	case len(args) == 1 && !apiclient.IsID(args[0]) && files.Stat(args[0]) == nil && !meansGuest(args[0]):
+		return console.Usagef("%q is not an id, and not a file", args[0])
 	}
 	return nil
+}
+
+// meansGuest reports whether an argument is neither an id nor the path of a writ file.
+func meansGuest(given string) bool {
+	info := files.Stat(given)
+	isFile := info != nil && !info.IsDir()
+	return !isFile && !apiclient.IsID(given) && !strings.ContainsAny(given, `/\`) && !strings.HasSuffix(given, ".writ")
 }
 
 // findOrder reads the order with an id, or that with a writ file's nonce. The writ is nil for an id.
@@ -97,6 +103,14 @@ func afterRestore(ctx context.Context, c *apiclient.Client, id string, writ *sig
 
 // showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
 func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
+	if meansGuest(id) {
+		n, err := c.OrderOfGuest(ctx, a.Err, id)
+		if err != nil {
+			return err
+		}
+		id = string(n)
+	}
+
 	o, writ, err := findOrder(ctx, c, id)
 	if err != nil {
 		return err

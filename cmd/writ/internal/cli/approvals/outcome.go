@@ -118,9 +118,21 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	if len(r.MaySign) > 0 {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
-	if r.Why != "" {
+	if onlyAwaitsDay(r) { // waitText has printed the date
+		fmt.Fprintf(w, "  waits     enough people have signed. %s\n", followAdvice(r))
+	} else if r.Why != "" {
 		fmt.Fprintf(w, "  waits     %s\n", console.Reason(r.Why, hasPersonsReason(r)))
 	}
+}
+
+// onlyAwaitsDay reports whether people have approved a request, and only its date holds it back.
+func onlyAwaitsDay(r *requests.OpRequest) bool {
+	s := r.OrderStatus()
+	return s.WaitsFor == request.NeedDay && s.WillRun && r.Standing == nil
+}
+
+func followAdvice(r *requests.OpRequest) string {
+	return fmt.Sprintf("To see how it ends: writ status %.8s --wait end", r.Nonce)
 }
 
 // opOf returns the outcome of a request's operation, as submit would print it. Its code is

@@ -121,6 +121,11 @@ func (f *requestFlags) findGuests(ctx context.Context, names []string) error {
 	if err == nil {
 		f.what.SetGuests(guests...)
 	}
+
+	mayBeSplit := len(names) > 1 && len(strings.Fields(f.reason)) == 1
+	if mayBeSplit && errors.Is(err, writfile.ErrNoSuchGuest) {
+		return fmt.Errorf("%w\nIf that word belongs to --reason, put the whole reason in quotes", err)
+	}
 	return err
 }
 
@@ -167,9 +172,14 @@ func (a *app) request(ctx context.Context, c *apiclient.Client, f requestFlags, 
 			fmt.Fprintf(w, "      or open %s\n", link)
 		}
 	}
-	if err := a.showRequest(made, show); err != nil || !f.wait {
+	err := a.showRequest(made, show)
+	if made.Code == console.ExitRefused && !a.JSON {
+		adviseOnParams(ctx, console.SafeWriter{W: a.Err}, c, &f.what, body.Intent)
+	}
+	if err != nil || !f.wait {
 		return err
 	}
+
 	r, err := awaitRequest(ctx, c, made.Request, clock.System{}.Wait)
 	short := op.Nonce(r.Nonce).Short()
 	if errors.Is(err, console.ErrInterrupted) {
@@ -223,7 +233,7 @@ func requestedText(w io.Writer, r *requests.OpRequest) {
 	if len(r.Obstacles) > 0 || hasNotes || len(planWarnings(r)) > 0 {
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)
+	fmt.Fprintf(w, "requested: %s of %s, by %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)
 	fmt.Fprintf(w, "  nonce     %s\n", r.Nonce)
 	signersText(w, r)
 	if !r.IsWaiting() {

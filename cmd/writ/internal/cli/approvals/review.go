@@ -30,6 +30,8 @@ type review struct {
 	differs string
 	// hasFreshBackups means that the plan's backups were just read, and aren't those on record.
 	hasFreshBackups bool
+	// isBrief leaves out the caller if that is the requester, whom the signed part names.
+	isBrief bool
 }
 
 func readReview(ctx context.Context, c *apiclient.Client, n op.Nonce) (*review, error) {
@@ -86,8 +88,12 @@ func (v *review) print(w io.Writer, now time.Time) {
 
 // printForApprover fits an ordinary request on one screen. It leaves out identifiers and blank lines, but no warning and no loss.
 func (v *review) printForApprover(w io.Writer, now time.Time) {
+	brief := *v
+	brief.isBrief = true
+
 	var out strings.Builder
-	v.printDecision(&out, now)
+	writfile.NameGuest(&out, v.order)
+	brief.printDecision(&out, now)
 	fmt.Fprintf(&out, "Identifiers, digests and what remains: writ requests show %.8s\n", string(v.order.Nonce))
 	for line := range strings.Lines(out.String()) {
 		if line != "\n" {
@@ -140,7 +146,7 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 	fmt.Fprintf(w, "\nRequest %s, as it is signed:\n\n", v.order.Nonce.Short())
 	inAll := ""
 	if v.isBound() && v.listIsDetail() {
-		inAll = lostTotal(v.lost.TakesAway)
+		inAll = lostSize(v.lost.TakesAway)
 	}
 	writfile.DescribeDecision(w, v.order, inAll, now)
 	if v.isBound() && !v.listIsDetail() {
@@ -154,8 +160,8 @@ func (v *review) printDecision(w io.Writer, now time.Time) {
 func (v *review) printUnsigned(w io.Writer, now time.Time) {
 	plan := v.plan()
 	v.printBackups(w, plan, now)
-	if v.order.SetAside != "" && len(v.lost.TakesAway) > 0 {
-		fmt.Fprintf(w, "  in all    %s, when it was requested\n", lostTotal(v.lost.TakesAway))
+	if size := lostSize(v.lost.TakesAway); v.order.SetAside != "" && size != "" {
+		fmt.Fprintf(w, "  in all    %s, measured when it was requested\n", size)
 	}
 	if others := v.otherLosses(plan); len(others) > 0 {
 		fmt.Fprintf(w, "  also lost %s\n", console.OneLine(strings.Join(others, "; ")))
@@ -164,7 +170,12 @@ func (v *review) printUnsigned(w io.Writer, now time.Time) {
 	if v.said.ByAgent {
 		by += ", an AI agent, which wrote the reason,"
 	}
-	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, console.Time(v.said.MadeAt), v.said.Word())
+	if !v.isBrief || by != v.order.RequestedBy {
+		fmt.Fprintf(w, "  asked by  %s on %s\n", by, console.Time(v.said.MadeAt))
+	}
+	if !v.said.IsWaiting() {
+		fmt.Fprintf(w, "  request   %s\n", v.said.Word())
+	}
 	signersText(w, &v.said)
 	writfile.PlanList(w, "Stopped:", plan.Stops, "")
 	notable, _ := notesOf(plan)
@@ -277,6 +288,15 @@ func obstaclesText(w io.Writer, r *requests.OpRequest) {
 
 // lostTotal sums up a list that may be too long for the screen.
 func lostTotal(items []op.PlanItem) string {
+	total := console.Count(len(items), "item", "items")
+	if size := lostSize(items); size != "" {
+		total += " totalling " + size
+	}
+	return total
+}
+
+// lostSize adds up the sizes in a list. It is empty if no item has one.
+func lostSize(items []op.PlanItem) string {
 	var bytes int64
 	incomplete := false
 	for _, i := range items {
@@ -285,11 +305,12 @@ func lostTotal(items []op.PlanItem) string {
 			incomplete = incomplete || *i.Size == 0
 		}
 	}
-	total := console.Count(len(items), "thing", "things")
-	if bytes > 0 {
-		total += " with " + console.TotalBytes(bytes, incomplete)
-	} else if incomplete {
-		total += " of unknown size"
+
+	switch {
+	case bytes > 0:
+		return console.TotalBytes(bytes, incomplete)
+	case incomplete:
+		return "an unknown size"
 	}
-	return total
+	return ""
 }

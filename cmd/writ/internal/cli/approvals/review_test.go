@@ -39,7 +39,7 @@ func TestApproverReadsDecisionFirst(t *testing.T) {
 		var out strings.Builder
 		v.printForApprover(&out, now)
 		rest := out.String()
-		for _, want := range append(append([]string{c.before}, signed...), c.after, "writ requests show 6f1c9a0e\n") {
+		for _, want := range append(append([]string{"qemu 105", c.before}, signed...), c.after, "writ requests show 6f1c9a0e\n") {
 			var found bool
 			if _, rest, found = strings.Cut(rest, want); !found {
 				t.Fatalf("%s: %q is missing, or too early:\n%s", name, want, out.String())

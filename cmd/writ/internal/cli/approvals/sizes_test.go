@@ -23,9 +23,9 @@ func TestSizeZeroIsShownAsUnknown(t *testing.T) {
 	for got, want := range map[string]string{
 		plan.String():                          `subvol-105-disk-0 +size unknown`,
 		list.String():                          `btrfs +unknown\nzfs +at least 4 GiB`,
-		lostTotal([]op.PlanItem{disk}):         `^1 thing with 4 GiB$`,
-		lostTotal([]op.PlanItem{disk, folder}): `^2 things with at least 4 GiB$`,
-		lostTotal([]op.PlanItem{folder}):       `^1 thing of unknown size$`,
+		lostTotal([]op.PlanItem{disk}):         `^1 item totalling 4 GiB$`,
+		lostTotal([]op.PlanItem{disk, folder}): `^2 items totalling at least 4 GiB$`,
+		lostTotal([]op.PlanItem{folder}):       `^1 item totalling an unknown size$`,
 	} {
 		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("got %q, want %q", got, want)

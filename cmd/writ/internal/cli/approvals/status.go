@@ -47,11 +47,12 @@ func newStatusCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var wait string
 	cmd := &cobra.Command{
-		Use: "status [ID|FILE]", Short: "Show whether all is well, what needs you, and the recycle bin",
+		Use: "status [ID|GUEST|FILE]", Short: "Show whether all is well, what needs you, and the recycle bin",
 		Long: `Shows on one screen whether all is well, which requests wait for your approval, and what is in the
 recycle bin. writ doctor checks the installation more closely.
 
 With an id or a writ file, it shows the status of that order, and can wait for its next change or its end.
+A guest's name or number stands for its open request, or else for its newest order.
 
 Exit codes:
   0  all is well: a Remove would work, and notices arrive. Requests may wait

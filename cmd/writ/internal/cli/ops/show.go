@@ -21,14 +21,14 @@ import (
 func newOpsShowCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	cmd := &cobra.Command{
-		Use:   "show ID",
+		Use:   "show ID|GUEST",
 		Short: "Show an op with its events",
 		Long: `Shows the state of an operation and its events. Give the eight digits that lists show, or what
-writ submit or writ inspect has printed.`,
-		Args:        console.OneArg("the id that lists show"),
+writ submit or writ inspect has printed. With a guest's name or number, it shows that guest's newest op.`,
+		Args:        console.OneArg("the id that lists show, or the guest"),
 		Annotations: console.FlagHints{"--wait": "To wait for the op, run writ status ID --wait end"},
 		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
-			nonce, err := c.FindNonce(ctx, args[0])
+			nonce, err := a.findOp(ctx, c, args[0])
 			if errors.Is(err, apiclient.ErrUnknownID) {
 				err = fmt.Errorf("%w. If it is a request that is still waiting, run writ status %s. "+
 					"If its writ was refused, see writ refusals", err, files.ShellWord(args[0]))
@@ -48,6 +48,14 @@ writ submit or writ inspect has printed.`,
 
 	asof.Register(a.Console, cmd, &f, asof.Ops)
 	return cmd
+}
+
+// findOp returns the op with an id, or the newest op of a guest.
+func (a *app) findOp(ctx context.Context, c *apiclient.Client, given string) (op.Nonce, error) {
+	if apiclient.IsID(given) {
+		return c.FindNonce(ctx, given)
+	}
+	return c.OpOfGuest(ctx, a.Err, given)
 }
 
 func opText(w io.Writer, o ops.Op) {

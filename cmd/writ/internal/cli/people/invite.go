@@ -63,7 +63,7 @@ approve in their name.
 
 Without a terminal it takes two steps: the first prints the link, and the second has --number.`,
 		Example: "  sudo writ invite ben\n  sudo writ invite ben --number 4719-0362 --second-person yes",
-		Args:    console.OneArg("the person's name"),
+		Args:    f.checkArgs,
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.invite(cmd.Context(), f, args[0]) },
 	}
 
@@ -81,6 +81,15 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
 	fl.BoolVar(&f.noPasskey, "no-passkey", false, "change the policy now, for a person who approves with an SSH key")
 	return cmd
+}
+
+// checkArgs requires one name. The page shows the number with a space, at which the shell splits it.
+func (f *inviteFlags) checkArgs(cmd *cobra.Command, args []string) error {
+	isHalf := func(word string) bool { return len(word) == 4 && strings.Trim(word, "0123456789") == "" }
+	if at := slices.IndexFunc(args, isHalf); at >= 0 && isHalf(f.number) {
+		return console.Usagef("write the number with a hyphen: --number %s-%s", f.number, args[at])
+	}
+	return console.OneArg("the person's name")(cmd, args)
 }
 
 func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
@@ -151,7 +160,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	goesAlone := isAlone && f.secondPerson != "" && !second && len(retired) == 0 && e.policy.Changed()
 	switch {
 	case f.number != "":
-		err = e.confirm(ctx, f.number)
+		err = e.confirm(ctx, strings.Join(strings.Fields(f.number), "-"))
 	case goesAlone, f.noPasskey, joined && e.hasPasskey():
 		_, err = e.policy.Apply(ctx)
 	case a.CanAsk():

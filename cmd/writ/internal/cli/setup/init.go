@@ -57,7 +57,7 @@ them in and creates the ledger in /var/lib/writ.
 The ledger gets a permanent random id. With the agent's name it forms the audience that every
 signed file must name, so a writ for this ledger runs nowhere else.
 
-With --key the policy lets the owner of the key order alone. With --pvesim the host is a simulated
+With --key the policy lets the owner of the key approve alone. With --pvesim the host is a simulated
 cluster (writ pvesim --dir). For a real host use writ setup, which also creates writ's users and
 rights there.
 
@@ -95,7 +95,7 @@ services can share it: one leads, the others stand by.`,
 	cmd.Flags().StringVar(&f.agent, "agent", "lab", "this agent's name, the first half of the audience")
 	cmd.Flags().BoolVar(&f.sharedToken, "shared-token", false,
 		"configure no service user: every request is sent with one API token, and more ops wait for people after a crash")
-	cmd.Flags().StringVar(&f.key, "key", "", "public key of a person who may order alone")
+	cmd.Flags().StringVar(&f.key, "key", "", "public key of a person who may approve their own requests")
 	cmd.Flags().StringVar(&f.person, "person", "", "with --key: their name in the policy (default: your login name)")
 	cmd.Flags().StringVar(&f.recycleBin, "recycle-bin", "",
 		"with --key: how long removed guests can be kept, such as 14d; as after setup, the role owner can skip that")
@@ -113,7 +113,7 @@ func (m initResult) text(w io.Writer) {
 	fmt.Fprintf(w, "  ledger    %s\n  audience  %s\n  store     %s\n  config    %s\n  policy    %s\n\n",
 		m.Ledger, m.Audience, m.Store, m.Config, m.Policy)
 	if m.ordersAlone != "" {
-		fmt.Fprintf(w, "%s\nBefore others rely on it, let two sign: the comments in %s say how.\n\n", m.ordersAlone, m.Policy)
+		fmt.Fprintf(w, "%s\nTo require two signatures, follow the comments in %s. Do that before others rely on writ.\n\n", m.ordersAlone, m.Policy)
 	}
 	fmt.Fprintf(w, "Next:\n")
 	for i, step := range m.next() {

@@ -57,8 +57,8 @@ To approve on a phone, the page needs a certificate that phones trust:
 `
 
 const withoutPhoneText = `Without a certificate you can approve in the terminal, and on the page in a
-browser on this machine or through an SSH tunnel. To add the phone later, get a
-certificate in one of these ways, and run writ setup again.`
+browser on this machine or through an SSH tunnel. To add the phone later, run
+writ setup again with --certificate tailscale, node, FILE or https://PROXY.`
 
 // askPage asks how phones reach the page, and turns page and gateway on.
 func (g *guide) askPage(ctx context.Context) error {

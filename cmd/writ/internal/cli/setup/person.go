@@ -114,5 +114,5 @@ func (p firstPerson) enrolIn(change *policychange.Change) error {
 
 // ordersAlone describes the person's rights.
 func (p firstPerson) ordersAlone() string {
-	return p.name + " may order alone: one signature is enough (role operator, quorum 1)."
+	return p.name + " needs no second person: in the role operator, one signature is enough."
 }

@@ -3,14 +3,12 @@ package signing
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
-	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -82,7 +80,7 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 		"role":                "--role",
 	}
 
-	if classes := classesFor(f, bad.Field); len(classes) > 0 {
+	if classes := f.what.ClassesFor(bad.Field); len(classes) > 0 {
 		return fmt.Errorf("this can't be ordered: %s: %s (or give --class %s)", bad.Field, bad.Why, strings.Join(classes, " or "))
 	}
 
@@ -92,21 +90,4 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 		return fmt.Errorf("this can't be ordered: %s: %s", bad.Field, bad.Why)
 	}
 	return fmt.Errorf("this can't be ordered: %s: %s (give %s)", bad.Field, bad.Why, hint)
-}
-
-// classesFor returns the signed classes that take the parameter in a field, unless the chosen class is one of them.
-func classesFor(f signFlags, field string) (classes []string) {
-	in, _ := f.what.Intent() // the flags were checked
-	isParam := func(p class.Param) bool { return "params."+p.Name == field }
-
-	for _, c := range op.Orderable() {
-		switch {
-		case c.Benign() || !slices.ContainsFunc(c.About().Params, isParam):
-		case c == in.Class:
-			return nil
-		default:
-			classes = append(classes, string(c))
-		}
-	}
-	return classes
 }

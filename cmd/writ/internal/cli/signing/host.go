@@ -98,6 +98,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 
 	d.Target.Node = seen.Node
 	d.Expect = signedop.ExpectSeen(d.Intent(), seen, f.strict)
+	writfile.NameGuest(a.Err, *d)
 	if f.plan {
 		err = a.expectPlan(ctx, pve, d)
 		seen.Plan = d.Expect.Plan
