@@ -112,6 +112,12 @@ func (a *app) moveLedger(ctx context.Context, f copyFlags, source *ledger.Ledger
 		return err
 	}
 
+	// A closed store doesn't record which folder its ledger has moved to.
+	if _, closed := leader.ReadProvenance(ctx, source); closed != nil && target == nil {
+		console.PrintWarnings(a.Err, []string{"this ledger has already moved to a folder. " +
+			"Only go on if that folder is lost, because two usable copies could run a writ twice"})
+	}
+
 	question := fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID())
 	if err := a.ConfirmOrExit(ctx, f.yes, question, "Nothing was changed."); err != nil {
 		return err

@@ -415,3 +415,22 @@ func TestAcceptRollbackFinishesCopyWithNewAudience(t *testing.T) {
 		}
 	})
 }
+
+func TestSecondCopyOfClosedLedgerWarns(t *testing.T) {
+	const warning = "has already moved"
+
+	var printed strings.Builder
+	m := newMove(t, targetKind{})
+	m.app.Err = &printed
+
+	must(t, m.run())
+	if strings.Contains(printed.String(), warning) {
+		t.Fatalf("the first copy warns:\n%s", &printed)
+	}
+
+	m.to = newMove(t, targetKind{}).to
+	must(t, m.run())
+	if !strings.Contains(printed.String(), warning) {
+		t.Fatalf("the second copy doesn't warn:\n%s", &printed)
+	}
+}
