@@ -59,6 +59,12 @@ func (r *recovery) settleHeld(
 	h := r.resolutionHeader(t, now, o)
 	ready := t.IsReady()
 	look, raised := r.lookAgain(ctx, t, h, &o, doc.Effect)
+	if ctx.Err() != nil { // a canceled look says nothing about the host's silence
+		return job.Answer{
+			Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
+			Detail: "nothing was settled: the check of the host was interrupted; submit the resolution again",
+		}
+	}
 	if !ready && look.Cause != job.CauseRunning {
 		// An old copy may lack a later attempt that took effect. So it may spend the nonce, but never free it.
 		look.Cause = job.CauseNoHost

@@ -98,18 +98,19 @@ type Appearance uint8
 // The appearances.
 const (
 	LooksUntouched Appearance = iota + 1
+	LooksChanged              // but neither a loss nor the result can be seen, or be put down to the op
 	LooksDamaged
 	LooksDone
 )
 
-// ShowsDamage reports whether the target is half changed.
+// ShowsDamage reports whether the target is half destroyed. A mere lock or a lifted protection is a partial effect, but no damage.
 func (f Finding) ShowsDamage() bool {
-	return f.Evidence.Effect == op.EffectPartial || f.Looks == LooksDamaged
+	return f.Looks == LooksDamaged || (f.Evidence.Effect == op.EffectPartial && f.Looks != LooksChanged)
 }
 
 // ShowsEffect reports whether the target is changed as the op would change it, wholly or in part.
 func (f Finding) ShowsEffect() bool {
-	return f.ShowsDamage() || f.Evidence.Effect == op.EffectDone || f.Looks == LooksDone
+	return f.Evidence.Effect == op.EffectDone || f.Evidence.Effect == op.EffectPartial || f.Looks > LooksUntouched
 }
 
 // TaskPhase is how far a task is.

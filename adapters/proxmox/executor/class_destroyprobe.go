@@ -22,6 +22,8 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
+
+	p.note(host.LooksChanged, "the guest can't be found") // until compareGuest finds it
 	if v.Free {
 		if !v.Quorate {
 			return newFinding(op.EffectUnknown, nil, fmt.Sprintf(
@@ -175,7 +177,11 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	}
 	if !changes.isUntouched() {
 		reasons := append([]string{still}, changes.reasons(p.Before, now)...)
-		return changedGuest(p, quorate, reasons, lacks), nil
+		f := changedGuest(p, quorate, reasons, lacks)
+		if isWhole := len(vols.Missing)+len(vols.Unclear) == 0 && !lacks.Exists(); isWhole && f.Evidence.Effect == op.EffectPartial {
+			f = harmless(f, "the guest still has all its disks")
+		}
+		return f, nil
 	}
 
 	orphan, proof, err := p.orphanProcesses(ctx)

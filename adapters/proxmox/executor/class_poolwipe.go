@@ -167,6 +167,8 @@ func probeWipe(ctx context.Context, p *Probe) (host.Finding, error) {
 	same := now != nil && now.Size == p.Before.Pool.Size && slices.Equal(now.Members, p.Before.Pool.Members)
 	if same {
 		p.note(host.LooksUntouched, "the pool is there, with the same members")
+	} else {
+		p.note(host.LooksChanged, "the pool can't be found as it was")
 	}
 
 	switch {

@@ -269,9 +269,9 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 	case vols.Failed != nil:
 		return host.Finding{}, vols.Failed
 	case now.Lock == "create" && len(vols.Unclear) == 0 && s.taskRan():
-		p.note(host.LooksDamaged, "the guest is left locked, but has all its disks")
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
-		return partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...), nil
+		f := partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...)
+		return harmless(f, "the guest is left locked, but has all its disks"), nil
 	case len(vols.Unclear) > 0 || now.Lock != "" || !now.HasDigest(before.Digest):
 		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q",
 			now.Digest, before.Digest, api.Clip(now.Lock))

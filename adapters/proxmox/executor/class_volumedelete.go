@@ -201,6 +201,8 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	storage := p.Attempt.Target.Storage()
 	said := p.taskOutcome()
 	now, rows, err := p.Host.ReadVolume(ctx, p.Attempt.Node, p.Attempt.Target.Volume)
+
+	p.note(host.LooksChanged, "it can't be found as it was") // unless a later step knows better
 	switch {
 	case inventory.IsNoStorage(err, storage) && p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, said,

@@ -117,6 +117,7 @@ func (s *guestResult) unclear(effect op.Effect, reasons ...string) host.Finding 
 
 // vanished decides about a guest that is gone.
 func (s *guestResult) vanished() host.Finding {
+	s.Probe.note(host.LooksChanged, "the guest can't be found")
 	if !s.Probe.taskSucceeded() {
 		return s.unclear(op.EffectUnknown, s.Gone)
 	}
@@ -148,6 +149,7 @@ func (s *guestResult) unchanged(reason string) host.Finding {
 // reached decides about a guest that is as intended although the task doesn't report success, as another task may have
 // done it. made is the snapshot that the op should make, or nil.
 func (s *guestResult) reached(ctx context.Context, reason string, made *op.SnapshotSeen) (host.Finding, error) {
+	s.Probe.note(host.LooksDone, "the guest is as the operation would leave it")
 	if s.Now.Node != s.Probe.Attempt.Node {
 		// One node's tasks don't show what happened to the guest on others.
 		return s.unclear(op.EffectUnknown, reason,

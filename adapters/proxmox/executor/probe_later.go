@@ -29,6 +29,11 @@ func (p *Probe) checkLaterTasks(ctx context.Context, f host.Finding) (host.Findi
 		return f, nil
 	}
 
+	// A part of the loss may still be this attempt's, so its writ must not run again.
+	if p.signs.looks != host.LooksDamaged {
+		p.note(host.LooksChanged, "a later task has done the same to the target")
+	}
+
 	unknown := newFinding(op.EffectUnknown, nil,
 		fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus)),
 		fmt.Sprintf("task %s has succeeded on the same target since, so only the failed task's log can show what it did", later))

@@ -37,6 +37,13 @@ func (p *Probe) noteLostDisks(lost []string) {
 	p.note(host.LooksDamaged, summary)
 }
 
+// harmless marks a partial effect that has lost nothing.
+func harmless(f host.Finding, summary string) host.Finding {
+	f.Looks = host.LooksChanged
+	f.Summary = summary
+	return f
+}
+
 // withSigns adds the signs to a finding.
 func (p *Probe) withSigns(ctx context.Context, f host.Finding) host.Finding {
 	f.TaskSucceeded = p.taskSucceeded()
@@ -44,6 +51,7 @@ func (p *Probe) withSigns(ctx context.Context, f host.Finding) host.Finding {
 		return f
 	}
 
+	// Only the function that has found a partial effect may call it harmless.
 	if f.Evidence.Effect != op.EffectPartial || p.signs.looks == host.LooksDamaged {
 		f.Looks = p.signs.looks
 		f.Summary = p.signs.summary
@@ -86,6 +94,7 @@ func (s *guestResult) noteReplacement(lock string) {
 	p := s.Probe
 	switch {
 	case s.Gone != "":
+		p.note(host.LooksChanged, "the guest can't be found")
 	case emptied(p.Before, s.Now):
 		p.note(host.LooksDamaged, "only a stub of the guest is left, without disks")
 	case s.Now.Lock == lock && lock == "rollback":

@@ -177,7 +177,7 @@ func (s *situation) whyNotNone() string {
 	case s.Shown.ShowsDamage():
 		return "writ has seen a part of the effect"
 	case s.Shown.ShowsEffect(), s.adoptedEffect:
-		return "writ has seen the effect on the target"
+		return "writ has seen that the target has changed"
 	case s.Cause == CauseUnclear:
 		return ""
 	case s.Cause == CauseWorkerDied:
@@ -191,7 +191,8 @@ func (s *situation) whyNotNone() string {
 // warning returns a sign against a possible answer; empty if there is none.
 func (s *situation) warning(effect op.Effect) string {
 	f := s.Finding
-	looksUnfinished := f.Looks == host.LooksUntouched || f.Evidence.Effect == op.EffectNone || f.ShowsDamage()
+	looksUnfinished := f.Looks == host.LooksUntouched || f.Looks == host.LooksDamaged ||
+		f.Evidence.Effect == op.EffectNone || f.Evidence.Effect == op.EffectPartial
 	if effect != op.EffectDone || !looksUnfinished {
 		return ""
 	}
@@ -200,7 +201,7 @@ func (s *situation) warning(effect op.Effect) string {
 
 // advised returns the answer that fits best. That is never "none": if writ could prove it, recovery would have recorded it.
 func (s *situation) advised() op.Effect {
-	taskExplainsIt := s.hasTask && s.Finding.ShowsEffect() && !s.Finding.ShowsDamage() && s.Finding.NotDone == ""
+	taskExplainsIt := s.hasTask && s.Finding.Looks == host.LooksDone && s.Finding.NotDone == ""
 	switch {
 	case s.Cause == CauseBeganLate:
 		return op.EffectUnknown

@@ -163,7 +163,7 @@ func (a *app) newResolution(
 }
 
 func (a *app) askReason(ctx context.Context, given string) (string, error) {
-	return a.Answer(ctx, "reason", given, "What have you seen? One line, for the record", "", func(typed string) (string, error) {
+	return a.Answer(ctx, "reason", given, "What you have seen, in one line for the record", "", func(typed string) (string, error) {
 		reason := signedop.TidyReason(typed)
 		if reason == "" {
 			return "", errors.New("a reason is required: people and auditors will read it")
@@ -178,7 +178,7 @@ func (a *app) askRequester(ctx context.Context, given, signer string, role httpa
 		return cmp.Or(given, signer), nil
 	}
 
-	return a.Answer(ctx, "requested-by", given, "Who asked you to settle it?", "", func(typed string) (string, error) {
+	return a.Answer(ctx, "requested-by", given, "The person who asked you to settle it", "", func(typed string) (string, error) {
 		if typed == "" || strings.EqualFold(typed, signer) {
 			return "", fmt.Errorf("name a person other than %s: the role %s doesn't count the requester's own signature", signer, role.Name)
 		}

@@ -126,6 +126,9 @@ func (a *app) settle(ctx context.Context, f settleFlags, given string, answer op
 		}
 	}
 	if why := it.Advice.WhyRefused(answer); why != "" {
+		if wait := it.NextCheck.Sub(a.Now()); wait > 0 && answer == op.EffectDone {
+			why += fmt.Sprintf(". If the target has just changed, try again after writ's next check, in %s", wait.Round(time.Second))
+		}
 		return a.refuse(route.Conflict, why)
 	}
 
@@ -192,7 +195,7 @@ func (a *app) askAnswer(ctx context.Context, advice *job.Advice) (op.Effect, err
 	}
 
 	for try := 1; ; try++ {
-		typed, err := a.Ask(ctx, "What did the operation do ("+possible+")?", "")
+		typed, err := a.Ask(ctx, "Your answer ("+possible+")", "")
 		if err != nil {
 			return "", err
 		}
@@ -230,6 +233,7 @@ func (a *app) submitSignature(ctx context.Context, c *apiclient.Client, doc sign
 	body := map[string][]byte{"envelope": signed}
 	s.Signed, s.Failure = apiclient.Post[ops.Resolution](ctx, c, "/v1/recovery/"+string(doc.Nonce)+"/signatures", body, again)
 	if s.Signed != nil && s.Signed.Missing == "" {
+		a.Say("writ is checking the host again. If that doesn't answer, this can take two minutes.")
 		return a.showSettlement(resolve(ctx, c, doc.Nonce, s.Signed.Envelope, settleRetry, again))
 	}
 

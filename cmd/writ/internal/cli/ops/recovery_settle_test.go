@@ -137,6 +137,41 @@ func TestRestoredContainerIsNotDestroyedAgain(t *testing.T) {
 	})
 }
 
+func TestNoneIsRefusedAfterPeopleHaveFinishedTheDestroy(t *testing.T) {
+	withDestroy(t, "pve1", 1, func(_ *testing.T, w *servicetest.World, destroy subject) {
+		n := getInto(w, destroy, "half")
+		crash(w) // which forgets the damage
+		w.Call(w.Host, "DELETE", "/nodes/pve1/qemu/201")
+		clocktest.Pass(time.Minute)
+		w.Start()
+		clocktest.Pass(time.Minute)
+
+		file, _ := signFile(w, n, op.EffectNone)
+		writ(w, console.ExitConflict, "recovery", "resolve", file)
+	})
+}
+
+func TestLiftedProtectionIsNoDamage(t *testing.T) {
+	withDestroy(t, "pve1", 1, func(t *testing.T, w *servicetest.World, destroy subject) {
+		w.Stop()
+		policy, err := os.ReadFile(w.Conf.Policy.Path)
+		sitetest.NoError(t, err)
+		withBin := strings.Replace(string(policy), "on: {vmids: [100-9999]}", "on: {vmids: [100-9999]}, undo: 1m", 1)
+		sitetest.NoError(t, os.WriteFile(w.Conf.Policy.Path, []byte(withBin), 0o600))
+		w.Start()
+
+		inject(w, cluster.Fault{Kind: cluster.TaskKill, TaskType: "qmdestroy", Stage: "start"})
+		r := requestOp(w, destroy.intent)
+		w.Sign(r)
+		clocktest.Pass(5 * time.Minute)
+		giveAnswer(w, r.Nonce, queued(w, r.Nonce).Advice, op.EffectNone)
+
+		if o := loadOp(w, r.Nonce); r.SetAside == "" || o.Failed.Effect != op.EffectUnknown || o.Failed.ShowsDamage() {
+			t.Errorf("got %+v, want an unknown effect without damage to a guest in the recycle bin", o.Failed)
+		}
+	})
+}
+
 func TestGuestWithoutQuorumRefutesNothing(t *testing.T) {
 	withDestroy(t, "pve2", 1, func(t *testing.T, w *servicetest.World, destroy subject) {
 		n := getInto(w, destroy, "killed")
