@@ -125,10 +125,11 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	}
 }
 
-// onlyAwaitsDay reports whether people have approved a request, and only its date holds it back.
+// onlyAwaitsDay reports whether people have approved a request, and only its original date holds it back.
 func onlyAwaitsDay(r *requests.OpRequest) bool {
 	s := r.OrderStatus()
-	return s.WaitsFor == request.NeedDay && s.WillRun && r.Standing == nil
+	isDelayed := r.Wait != nil && r.Wait.Why != ""
+	return s.WaitsFor == request.NeedDay && s.WillRun && r.Standing == nil && !isDelayed
 }
 
 func followAdvice(r *requests.OpRequest) string {
