@@ -410,6 +410,7 @@ writ serve &
 curl -sf --retry 60 --retry-delay 1 --retry-all-errors $WRIT_LISTEN/readyz
 COMMANDS
 tool="Authorization: PVEAPIToken=writ@pve!writ=$(cat sim/pvesim-token-secret)"
+curl -sf -H "$tool" GATEWAY/api2/json/nodes/pve1/qemu/105/config
 curl -sf -X DELETE -H "$tool" GATEWAY/api2/json/nodes/pve1/qemu/105
 until writ bin | grep 'old.* waiting'; do :; done
 writ --json bin

@@ -60,7 +60,7 @@ func TestBackupToStandardOutputNeedsIt(t *testing.T) {
 func TestEveryCommandReadsOrChanges(t *testing.T) {
 	changers := strings.Fields(`accept-rollback add add-key allow-account approve backup confirm copy cosign create decline demo destroy
 		dismiss enrol eventstore freeze init invite keep keygen login logout manual pvesim rebuild-views rehearse remove renew request
-		resolve restore revoke serve setup sign submit test trust unfreeze void withdraw`)
+		resolve restore revoke serve settle setup sign submit test trust unfreeze void withdraw`)
 
 	var check func(cmd *cobra.Command)
 	check = func(cmd *cobra.Command) {

@@ -39,9 +39,16 @@ func recordedFacts(t *testing.T, command string, flags ...string) string {
 		t.Fatalf("writ %s %s: got exit code %d and\n%s", command, flags, code, said)
 	}
 	members["exit code"] = code
-	for _, name := range []string{"as_of", "moment", "obstacles"} {
+	for _, name := range []string{"as_of", "moment", "obstacles", "advice"} {
 		delete(members, name)
 	}
+	listed, _ := members["ops"].([]any)
+	for _, item := range listed {
+		if entry, ok := item.(map[string]any); ok {
+			delete(entry, "advice")
+		}
+	}
+
 	text, err := json.MarshalIndent(members, "", " ")
 	sitetest.NoError(t, err)
 	return string(text)
