@@ -193,6 +193,10 @@ func signedText(w io.Writer, r *requests.OpRequest) {
 		if r.OrderStatus().Guest == bin.StateWaiting { // the line about its day says enough
 			brief.Wait = nil
 		}
+		if onlyAwaitsDay(r) {
+			brief.Why = "enough people have signed. " + followAdvice(r)
+		}
+
 		signersText(w, &brief)
 		if r.NeverRuns() {
 			endedText(w, r)

@@ -118,9 +118,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	if len(r.MaySign) > 0 {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
-	if onlyAwaitsDay(r) { // waitText has printed the date
-		fmt.Fprintf(w, "  waits     enough people have signed. %s\n", followAdvice(r))
-	} else if r.Why != "" {
+	if r.Why != "" {
 		fmt.Fprintf(w, "  waits     %s\n", console.Reason(r.Why, hasPersonsReason(r)))
 	}
 }
