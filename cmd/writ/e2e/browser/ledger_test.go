@@ -38,7 +38,8 @@ func TestOpPageFollowsAttemptsThroughTheStateMachine(t *testing.T) {
 	alice := s.signsIn("alice")
 	again := s.failsOnce(alice, "<b>storage</b> timed out")
 	alice.seesPath("failed, no effect", 4)
-	alice.seesNo("OpFailed")
+	alice.sees("the target is untouched. OpFailed")
+	alice.seesNo("3 OpFailed 20")
 	alice.looks("failed")
 
 	alice.clicks("Events")

@@ -16,7 +16,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 	held, err := s.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, VMID: 105})
 	s.must(err)
 	nonce := string(s.signs(alice.asksWhy(105, "OPS-123: <i>retire</i> web-3"), alice))
-	alice.sees("Running", "web-3 is being destroyed", "Waiting for the end of its task")
+	alice.sees("Running", "web-3 is being destroyed", "Proxmox VE is carrying it out")
 	alice.clicks("web-3 is being destroyed")
 	alice.sees("What happened", "Proxmox VE started the task")
 	alice.looks("runs")
@@ -92,8 +92,10 @@ func TestAnOpThatNeedsAPerson(t *testing.T) {
 	alice.clicks("web-3 may have been destroyed")
 	alice.sees("The outcome is unknown")
 	alice.clicks("Look, and settle it")
-	alice.sees("Was web-3 destroyed?", "What writ knows", "web-3 is still there, and is the same guest",
-		"Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
+	alice.sees("Was web-3 destroyed?", "the guest is still there", "This needs a person", "systemctl restart pvedaemon",
+		"Open the tasks of pve1")
+	alice.clicks("The evidence")
+	alice.sees("No task was found")
 	alice.looks("unknown")
 }
 

@@ -267,7 +267,7 @@ func TestPeopleSettleALostReplyToACall(t *testing.T) {
 			}
 			return w.Service.Engine.Resolve(t.Context(), raw, "bob")
 		}
-		if a := settle(op.EffectNone); a.Outcome != job.Conflict || !strings.Contains(a.Detail, "no fence") {
+		if a := settle(op.EffectNone); a.Outcome != job.Conflict || !strings.Contains(a.Detail, "may still take effect") {
 			t.Errorf("effect none, which would let it run again: got %+v", a)
 		}
 		if a := settle(op.EffectUnknown); a.Outcome != job.Failed {

@@ -74,7 +74,7 @@ var guestRefusals = []refusal{
 		call: "Restoring over a guest with extras: live restore, HA, other disks, a switch to privileged, or " +
 			"[settings](classes.md#restore-overwrite) that the page doesn't offer",
 		why: "Approvers couldn't see what happens", instead: "Restore to a free VMID, or change the setting afterwards",
-		says: `leave it out, or restore to a free VMID`,
+		says: `leave it out, or restore to a free VMID|free VMID, without force`,
 	},
 	{
 		call: "Creating a guest with `force` and no archive, or on an existing `rootfs`", why: "It overwrites a guest or volume",
