@@ -15,7 +15,7 @@ const minQuotaTime = time.Hour
 
 // submittedByApprovals reports whether people have approved a request until it was submitted. A caller can't flood the desk with
 // those, so they leave the quota at once. A request under a standing order takes no approvals.
-func (e *cacheEntry) submittedByApprovals() bool { return e.submitted && e.hasApprovals }
+func (entry *cacheEntry) submittedByApprovals() bool { return entry.submitted && entry.hasApprovals }
 
 // reserveQuota counts a new request, or returns an error if that exceeds a limit.
 func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) error {

@@ -3,10 +3,10 @@
 package browser
 
 import (
-	"slices"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
