@@ -22,6 +22,8 @@ var unwired = map[string]string{
 	"FrozenAt":   "a freeze is a switch here, without events or times",
 	"Go":         "the scheduler must know every goroutine, or a seed would have several histories",
 
+	"AwaitRequests": "no view is built: the list of requests is always ready",
+
 	"PerCaller":        "the default applies",
 	"InAll":            "the default applies",
 	"WaitingPerCaller": "the default applies",

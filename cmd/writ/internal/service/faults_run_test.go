@@ -23,8 +23,7 @@ type faultWay struct {
 	set func(w *faultWorld)
 	// answer is the response to the submission.
 	answer opAnswer
-	// queue is a part of what the recovery queue then says of the op: its evidence if it is indeterminate, or
-	// else what it is waiting for. Empty: the op isn't in the queue.
+	// queue is a part of the evidence that the recovery queue then shows. Empty: the op isn't in the queue.
 	queue string
 	// then happens before recovery gets half an hour.
 	then func(w *faultWorld)
@@ -80,7 +79,7 @@ func (f *faultWay) run(t *testing.T) {
 	if kind, effect, ended := strings.Cut(f.end, " "); ended && got.word == kind && got.effect != effect {
 		t.Errorf("answer: got effect %q, want %q", got.effect, effect)
 	}
-	f.checkQueue(w, f.queue, got.word == "indeterminate")
+	f.checkQueue(w, f.queue)
 	if f.then != nil {
 		f.then(w)
 	}
@@ -89,8 +88,8 @@ func (f *faultWay) run(t *testing.T) {
 	f.checkTruth(w)
 }
 
-// checkQueue checks the op in the recovery queue.
-func (f *faultWay) checkQueue(w *faultWorld, want string, indeterminate bool) {
+// checkQueue checks the op in the recovery queue. A task that can't be read is indeterminate there, although its caller still waits.
+func (f *faultWay) checkQueue(w *faultWorld, want string) {
 	w.t.Helper()
 	item := w.recovery()
 	if item == nil || want == "" {
@@ -99,13 +98,10 @@ func (f *faultWay) checkQueue(w *faultWorld, want string, indeterminate bool) {
 		}
 		return
 	}
-	says := item.WaitsFor
-	if indeterminate {
-		says = item.Detail
-	}
-	if item.Indeterminate != indeterminate || !strings.Contains(says, want) || len(item.Look) == 0 || item.Revision == nil {
-		w.t.Errorf("recovery queue: got indeterminate: %v, %s (waits for %s), look %q; want indeterminate: %v, …%s…, and where to look",
-			item.Indeterminate, item.Detail, item.WaitsFor, item.Look, indeterminate, want)
+
+	if !item.Indeterminate || !strings.Contains(item.Detail, want) || len(item.Look) == 0 || item.Revision == nil {
+		w.t.Errorf("recovery queue: got indeterminate: %v, %s (waits for %s), look %q; want indeterminate, …%s…, and where to look",
+			item.Indeterminate, item.Detail, item.WaitsFor, item.Look, want)
 	}
 }
 
@@ -116,7 +112,7 @@ func (f *faultWay) checkRecord(w *faultWorld) {
 		w.t.Errorf("events: got %s, want %s", got, f.events)
 	}
 	if f.events == "" {
-		f.checkQueue(w, "", false)
+		f.checkQueue(w, "")
 		return
 	}
 	o := w.onRecord()
@@ -136,10 +132,10 @@ func (f *faultWay) checkRecord(w *faultWorld) {
 		w.t.Errorf("on record: got %s, because %s; want %s, because …%s…", end, because, f.end, f.because)
 	}
 	if f.end == "open" {
-		f.checkQueue(w, f.because, true)
+		f.checkQueue(w, f.because)
 		return
 	}
-	f.checkQueue(w, "", false)
+	f.checkQueue(w, "")
 }
 
 func leftBehind(volumes []string) string {
