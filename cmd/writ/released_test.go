@@ -117,8 +117,8 @@ func (r *released) run(t *testing.T, code int, args ...string) []byte {
 	return out.Bytes()
 }
 
-// repeatWarning matches the warning of a repeat in a recorded answer. It ends when its writ expires.
-var repeatWarning = regexp.MustCompile(`,"remedy":"(If it is repeated before|The file is valid until|A new request needs) [^"]*"`)
+// repeatWarning matches the warning and the advice about a repeat in a recorded answer. Both end when their writ expires.
+var repeatWarning = regexp.MustCompile(`,"remedy":"(If it is repeated before|The file is valid until|A new request needs) [^"]*"|,"to_retry":"[^"]*"`)
 
 // corrected are counts that the audit of a release got wrong.
 var corrected = map[string]map[string]any{
