@@ -32,7 +32,7 @@ export function needsPeople({ advice, indeterminate, corrupt }) {
 export const optionOf = ({ advice }, effect) => advice?.answers.find(option => option.effect === effect) ?? { effect };
 
 /**
- * nextStep says whether the operation ends by itself, and what to do.
+ * nextStep shows whether the operation needs people, and what they should do.
  * @param {Advised} op
  */
 export function nextStep({ advice }) {

@@ -89,7 +89,7 @@ func TestNoToAStopSendsTheDestroyToPeople(t *testing.T) {
 	}
 }
 
-// declineStop declines the client's stop of its guest, which then goes off by itself.
+// declineStop declines the client's call to stop its guest. The guest stops later anyway.
 func (s *service) declineStop(by request.Caller) {
 	s.t.Helper()
 	s.Host.Change(105, func(g *op.Observed) { g.Status = "running" })

@@ -103,7 +103,7 @@ func playRow(t *testing.T, class op.Class, trouble string, answer op.Effect) {
 	n := getInto(w, s, trouble)
 	it := queued(w, n)
 	if mustEnd := trouble == "crash-early" || trouble == "crash-task" || trouble == "reply"; mustEnd && it != nil {
-		t.Fatalf("it should have ended by itself: %+v", it.Advice)
+		t.Fatalf("recovery should have ended it: %+v", it.Advice)
 	}
 	if it != nil {
 		checkAdviceAgainstHost(t, it.Advice, s, w.Sim.Effects()[before:], trouble != "off")
