@@ -157,7 +157,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	seen := l.Guest
 	switch {
 	case l.AwaitsStop:
-		return Step{Why: "it waits until the guest has been shut down", At: now.Add(soon)}
+		return g.awaitShutdown(l, now)
 	case seen == nil:
 		return Step{Do: Read}
 	case seen.NodeOff != "":
@@ -183,6 +183,15 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 		e.Day = roundUpToSecond(now.Add(g.noticePeriod()))
 	}
 	return record(e)
+}
+
+// awaitShutdown waits for the ledger to show the guest's shutdown. Meanwhile, reads only find out whether the guest is gone.
+func (g Guest) awaitShutdown(l Look, now time.Time) Step {
+	readToday := now.Sub(later(l.SeenAt, g.At)) < checkEvery
+	if l.Guest == nil && (l.Wanted || !readToday) {
+		return Step{Do: Read}
+	}
+	return Step{Why: "it waits until the guest has been shut down", At: now.Add(soon)}
 }
 
 // daysCountFrom returns the start of the waiting period for a wait that begins now.

@@ -296,3 +296,21 @@ func TestStreamRejectsReleaseDuringDetachAndUnannouncedFingerprint(t *testing.T)
 		t.Errorf("got %+v, %v; want only the new guest to have the new fingerprint", g.Began, err)
 	}
 }
+
+// The host's list of guests doesn't show that another guest has taken the VMID.
+func TestGuestThatAwaitsItsShutdownIsReadDaily(t *testing.T) {
+	g := guestsInEachState(t)[bin.StateEntering]
+	for name, c := range map[string]struct {
+		seenAt, now time.Time
+		want        bin.Action
+	}{
+		"just requested":      {time.Time{}, g.At.Add(time.Hour), bin.Idle},
+		"requested yesterday": {time.Time{}, g.At.Add(aDay), bin.Read},
+		"read today":          {g.At.Add(time.Hour), g.At.Add(aDay), bin.Idle},
+	} {
+		step := bin.Next(g, bin.Look{AwaitsStop: true, SeenAt: c.seenAt}, terms, c.now)
+		if step.Do != c.want {
+			t.Errorf("%s: got action %d, want %d", name, step.Do, c.want)
+		}
+	}
+}

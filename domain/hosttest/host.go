@@ -33,6 +33,8 @@ type Host struct {
 
 	// OnNextPlan, if set, runs once before a plan. A request has read its guest by then.
 	OnNextPlan func()
+	// AfterNextRead, if set, runs once while the answer of ReadGuest is on its way.
+	AfterNextRead func()
 	// Detailed adds the plan's digest and the configuration's fingerprint to observations, as requests need them.
 	Detailed bool
 	// AllClasses adds executors for resets, snapshots, volumes and the recycle bin.

@@ -62,11 +62,17 @@ func (h *Host) FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 // ReadGuest implements request.Host.
 func (h *Host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
 	h.Lock()
-	defer h.Unlock()
 	h.Reads++
 	seen := h.withFingerprint(h.Guests[t.Guest.VMID])
 	seen.Disks = nil // only a survey reads them
-	return seen, h.Unreachable
+	after, err := h.AfterNextRead, h.Unreachable
+	h.AfterNextRead = nil
+	h.Unlock()
+
+	if after != nil {
+		after()
+	}
+	return seen, err
 }
 
 // withFingerprint adds the fingerprint to a guest. Tests change its other options by setting the fingerprint.

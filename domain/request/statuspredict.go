@@ -42,9 +42,10 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 	decided := h.newest()
 	due := latest(decided, s.RunsAt)
 	entering := h.hasWait() && (g.Request == "" || g.State == bin.StateEntering)
+	awaitsMarks := entering && h.inBin() && !in.AwaitsShutdown
 
 	switch {
-	case entering && h.inBin() && in.Obstacle.Exists(): // its tool is waiting, and no approval would help
+	case awaitsMarks && in.Obstacle.Exists(): // its tool is waiting, and no approval would help
 		in.addObstacle(s, h.Made.At, h.Made.At.Add(entryPatience))
 	case !approved:
 		s.waitFor(NeedApproval, h.Made.At, due)

@@ -228,7 +228,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 		}
 	}
 	if g.State == bin.StateEntering {
-		if l.AwaitsStop, err = a.request.AwaitsShutdown(ctx); err != nil {
+		if err := a.gatherShutdown(ctx); err != nil {
 			return err
 		}
 	}
@@ -263,6 +263,21 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 
 	a.gatherTerms(now)
 	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
+}
+
+// gatherShutdown finds out whether the guest's shutdown has succeeded.
+func (a *advance) gatherShutdown(ctx context.Context) error {
+	awaits, err := a.request.AwaitsShutdown(ctx)
+	if err != nil {
+		return err
+	}
+
+	if a.look.AwaitsStop && !awaits {
+		// A read from before the shutdown may show the guest running, and hasn't checked for starts.
+		a.look.Guest = nil
+	}
+	a.look.AwaitsStop = awaits
+	return nil
 }
 
 // gatherService adds what this process knows.

@@ -104,7 +104,8 @@ func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
 	target.Node = cmp.Or(g.Check.Node, target.Node)
 	strandedInBin := g.State == bin.StateStranded && !g.MarkedAt.IsZero()
 	marksAreSettled := g.State == bin.StateWaiting || g.State == bin.StateDue || strandedInBin
-	if g.Order.SetAside == "" || marksAreSettled {
+	canBeMarked := g.Order.SetAside != "" && !a.look.AwaitsStop
+	if !canBeMarked || marksAreSettled {
 		return a.cfg.Host.ReadGuest(ctx, target)
 	}
 	// An op that marks or unmarks the guest outlives its caller's timeout, and a crash of the leader.
