@@ -2,13 +2,8 @@ package status
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/binary"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -71,48 +66,6 @@ type Query struct {
 	After *Cursor
 	// Limit is the page size, 1 to MaxLimit.
 	Limit int
-}
-
-// A Cursor is where a page ended. It is valid for one ledger, store and format of the
-// view, but may be used with another query.
-type Cursor struct {
-	Format int
-	at     sortKey // the first that may be on the next page
-}
-
-// String returns the form that ParseCursor reads.
-func (c Cursor) String() string {
-	return fmt.Sprintf("v%d-%s", c.Format, hex.EncodeToString([]byte(c.at)))
-}
-
-// Began returns the start time of the first op that may be on the next page.
-func (c Cursor) Began() time.Time {
-	if c.at == "" {
-		return time.Time{}
-	}
-	return time.Unix(0, int64(^binary.BigEndian.Uint64([]byte(c.at)))).UTC()
-}
-
-// ParseCursor reads what String returned.
-func ParseCursor(s string) (Cursor, error) {
-	var c Cursor
-	var text string
-	_, err := fmt.Sscanf(s, "v%d-%s", &c.Format, &text)
-	at, hexErr := hex.DecodeString(text)
-	c.at = sortKey(at)
-	decoded := err == nil && hexErr == nil && len(at) == sortKeyBytes
-	if !decoded || c.Format < 1 || c.String() != s {
-		return Cursor{}, errors.New("not a cursor of a list of ops")
-	}
-	return c, nil
-}
-
-// A ForeignCursorError rejects a cursor of another format of the view.
-type ForeignCursorError struct{ Have, Want int }
-
-func (e *ForeignCursorError) Error() string {
-	return fmt.Sprintf("the cursor belongs to format %d of the view, which now has format %d: start again with the first page",
-		e.Have, e.Want)
 }
 
 // A Page is part of a list, newest op first.
@@ -374,98 +327,4 @@ func (o *Op) contains(lower string) bool {
 	texts := append([]string{string(o.Class), o.Title, o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)
 	texts = append(texts, o.Values...)
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), lower) })
-}
-
-// maxCounted limits how many rows one count examines, about 200 ms.
-const maxCounted = 20_000
-
-// Counts are numbers of ops.
-type Counts struct {
-	Groups []Group
-	// People have signed, requested or withdrawn one of the ops, or would be in the counts if the query had
-	// no Person.
-	People []string
-	// Complete is false if there were too many ops. The oldest are then not counted.
-	Complete bool
-	Lag      projections.Lag
-}
-
-// A Group is the ops of one day, class and outcome.
-type Group struct {
-	Day     time.Time // when it begins
-	Class   op.Class
-	Outcome Outcome
-	Ops     int
-}
-
-const day = 24 * time.Hour
-
-// Count counts the matching ops. Days have 24 hours and begin at From's time of day, in UTC. The
-// query's After and Limit don't matter.
-func (o *Ops) Count(ctx context.Context, q Query) (c Counts, err error) {
-	q.After = nil
-
-	type key struct {
-		day     int64
-		class   op.Class
-		outcome Outcome
-	}
-	groups := make(map[key]int)
-	people := make(map[string]bool)
-	examined := 0
-
-	first := q.From.Truncate(time.Second)
-	offset := first.Unix() % int64(day/time.Second)
-	if first.IsZero() {
-		offset = 0
-	}
-
-	at, end := q.bounds()
-	c.Complete = true
-	c.Lag, err = o.view.ReadLatest(ctx, false, func(view projections.ViewReader) error {
-		for e, err := range view.ScanFrom(ctx, rows, rows+string(at)) {
-			rowKey := sortKey(strings.TrimPrefix(e.Key, rows))
-			switch {
-			case err != nil:
-				return fmt.Errorf("count ops: %w", err)
-			case rowKey >= end:
-				return nil
-			case examined == maxCounted:
-				c.Complete = false
-				return nil
-			}
-
-			examined++
-			var r row
-			if err := r.parse(e.Value); err != nil {
-				return fmt.Errorf("count ops: %w", err)
-			}
-			omitted, err := q.omits(ctx, view, &r)
-			if err != nil {
-				return fmt.Errorf("count ops: %w", err)
-			}
-			found := q.read(&r)
-			if omitted || !q.listsAt(rowKey, &found) || !q.matchesButPerson(&found) {
-				continue
-			}
-
-			for _, p := range found.people() {
-				people[p] = true
-			}
-			if q.Person == "" || slices.Contains(found.people(), q.Person) {
-				began := found.Began.Unix() - offset
-				groups[key{began - began%int64(day/time.Second) + offset, found.Class, found.Outcome}]++
-			}
-		}
-		return nil
-	})
-
-	for k, n := range groups {
-		c.Groups = append(c.Groups, Group{Day: time.Unix(k.day, 0).UTC(), Class: k.class, Outcome: k.outcome, Ops: n})
-	}
-	slices.SortFunc(c.Groups, func(a, b Group) int {
-		return cmp.Or(b.Day.Compare(a.Day), cmp.Compare(a.Class, b.Class), cmp.Compare(a.Outcome, b.Outcome))
-	})
-	c.People = slices.Sorted(maps.Keys(people))
-	return c, err
 }

@@ -1,0 +1,166 @@
+package keeper
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// gather reads the guest's stream, and all else that the ledger says about it.
+func (a *advance) gather(ctx context.Context) error {
+	g, err := a.Load(ctx, a.guest.Stream)
+	if err != nil {
+		return err
+	}
+	if g.Events != a.guest.Events { // what was seen before is about another state
+		a.look = bin.Look{}
+	}
+	a.guest = g
+	if g.State == bin.StateNone || g.State == bin.StateGone {
+		return nil
+	}
+	if err := a.gatherLedger(ctx); err != nil {
+		return err
+	}
+	a.gatherService()
+	return nil
+}
+
+// gatherLedger adds what other streams say about the guest. It changes nothing outside the advance, so a standby may call it.
+func (a *advance) gatherLedger(ctx context.Context) (err error) {
+	g := a.guest
+	if a.request, err = a.cfg.Desk.Request(ctx, g.Request); err != nil {
+		return err
+	}
+	if a.policy, err = a.cfg.Policies.Current(ctx); err != nil {
+		return refusal.Unavailable("the policy can't be read: %v", err)
+	}
+
+	l, now := &a.look, a.cfg.Clock.Now()
+	l.Plan = a.request.Plan()
+	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
+		return refusal.Unavailable("its op can't be read: %v", journal.Redact(g.Request, err))
+	}
+	if l.Keep, err = a.keepInLateNo(ctx, &l.Op); err != nil {
+		return refusal.Unavailable("writ can't check whether it was declined: %v", err)
+	}
+
+	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
+		return err
+	}
+	if r, ok := a.request.(StandingRequest); ok && g.IsHeld() {
+		if l.Uncovered, err = r.WhyUncovered(ctx, a.policy); err != nil {
+			return err
+		}
+	}
+	if g.State == bin.StateEntering {
+		if err := a.gatherShutdown(ctx); err != nil {
+			return err
+		}
+	}
+
+	l.MarkedAt = g.MarkedAt
+	if l.MarkedAt.IsZero() && g.Order.SetAside != "" {
+		stay, err := a.LoadStay(ctx, a.request.Document())
+		if err != nil {
+			return err
+		}
+		if stay.SetAside != nil {
+			l.MarkedAt = stay.SetAside.At
+		}
+	}
+
+	emptiesBin := g.State == bin.StateDue && g.Order.AtOnce
+	if g.InBin() && (g.State == bin.StateLeaving || emptiesBin) {
+		if l.FencedUntil, err = a.FencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
+			return err
+		}
+	}
+	if l.Guest != nil && l.Guest.Found {
+		l.Guest.Obstacles = a.obstacles(l.Guest.Observed)
+	}
+
+	l.Frozen = ""
+	if g.State == bin.StateDue {
+		if err := a.cfg.Frozen(ctx); err != nil {
+			l.Frozen = err.Error()
+		}
+	}
+
+	a.gatherTerms(now)
+	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
+}
+
+// gatherShutdown finds out whether the guest's shutdown has succeeded.
+func (a *advance) gatherShutdown(ctx context.Context) error {
+	awaits, err := a.request.AwaitsShutdown(ctx)
+	if err != nil {
+		return err
+	}
+
+	if a.look.AwaitsStop && !awaits {
+		// A read from before the shutdown may show the guest running, and hasn't checked for starts.
+		a.look.Guest = nil
+	}
+	a.look.AwaitsStop = awaits
+	return nil
+}
+
+// gatherService adds what this process knows.
+func (a *advance) gatherService() {
+	needsNone := a.guest.Terms.AtLeast(a.terms.BackupDemand).Backup == gate.BackupNone
+	if needsNone && a.cachedGuest(a.guest.Stream).backup != nil { // only an earlier policy has demanded a backup
+		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.backup, entry.retryAt = nil, time.Time{} })
+	}
+
+	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
+	l.Wanted = entry.readWanted
+	l.SeenAt = entry.seenAt
+	l.Backup = entry.backup
+	l.Successors, l.Missing = a.successors, a.missing
+	l.Outage = a.Heartbeat()
+	if !a.guest.IsOwedTime(l.Outage) {
+		a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) { entry.counted = l.Outage.Until })
+	}
+
+	l.Halted = ""
+	if entry.pendingKeepOf == a.guest.Request {
+		l.Keep = op.CloneOf(entry.pendingKeep)
+	}
+	if err := a.cfg.Desk.Halted(); err != nil {
+		l.Halted = err.Error()
+	} else if a.guest.Order.SetAside != "" && !a.cfg.Bin {
+		l.Halted = noBin
+	} else if a.guest.State == bin.StateEntering && a.request.PredatesRestore() {
+		// People may have kept the guest since the backup, so it isn't marked. The desk is about to void the request.
+		l.Halted = "its request was made before writ was restored from a backup"
+	}
+}
+
+// gatherTerms applies the policy in force to the guest, by the newest facts.
+func (a *advance) gatherTerms(now time.Time) {
+	g := a.guest
+	var facts op.Facts
+	switch seen := a.look.Guest; {
+	case seen != nil && seen.Facts.Found:
+		facts = seen.Facts
+	case g.Began != nil:
+		facts = g.Began.Facts
+	}
+	a.terms = TermsAt(now, a.policy, g, a.request.Document(), facts)
+}
+
+// TermsAt is TermsOf for a guest that is already waiting.
+func TermsAt(now time.Time, p *gate.Policy, g bin.Guest, doc signedop.Document, facts op.Facts) bin.Terms {
+	wait := g.Day.Sub(now)
+	if doc.StandingOrder != "" { // otherwise another tool's shorter rule would take over as the day nears
+		wait = max(wait, g.Terms.Undo())
+	}
+	return TermsOf(p, doc, facts, wait)
+}
