@@ -9,19 +9,35 @@ import (
 	"testing"
 )
 
-// Free returns an address for a server that starts later, or restarts. Its port is below those that the system assigns.
+// Free returns an address for a TCP server that starts later, or restarts. Its port is below those that the system assigns.
 func Free(tb testing.TB) string {
 	tb.Helper()
 	for range 100 {
 		port := 10_000 + rand.IntN(20_000) //nolint:gosec // it isn't a secret
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		if l, err := net.Listen("tcp", address); err == nil {
-			_ = l.Close()
+		if reserve(tb, address) {
 			return address
 		}
 	}
 	tb.Fatal("no port is free")
 	return ""
+}
+
+// reserve reports whether an address is free, and keeps other tests from getting it until this one ends. The UDP port with the same
+// number serves as the lock, because it works across processes, and leaves the TCP port to the server.
+func reserve(tb testing.TB, address string) bool {
+	tb.Helper()
+	lock, err := net.ListenPacket("udp", address)
+	if err != nil {
+		return false
+	}
+	tb.Cleanup(func() { _ = lock.Close() })
+
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return false
+	}
+	return l.Close() == nil
 }
 
 // Refusing returns an address that refuses connections until the test ends. An outgoing connection holds its port.
