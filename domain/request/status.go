@@ -85,7 +85,7 @@ type Status struct {
 	Remedy       string    `json:"remedy,omitempty" doc:"What people can do about the wait. If the order has failed without an effect and can run again, it says how to stop that. If its void has left the guest protected, it says so. With may_have_run, it says how to check."`
 
 	NeedsPeople bool        `json:"needs_people,omitzero" doc:"The running order doesn't end until people repair something, or settle it."`
-	Advice      *job.Advice `json:"advice,omitempty" doc:"The recovery queue's advice, if the outcome is unknown. It takes the scope read. The status inside a request omits it."`
+	Advice      *job.Advice `json:"advice,omitempty" doc:"What to do about an unknown outcome. Requires the scope read. Omitted inside a request."`
 
 	Backup        gate.Backup `json:"backup,omitempty" enum:"exists,verified" doc:"The backup that a waiting guest must have before it is destroyed."`
 	ProtectBackup bool        `json:"protect_backup,omitzero" doc:"The service protects that backup first."`

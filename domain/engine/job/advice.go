@@ -30,7 +30,7 @@ type Advice struct {
 	Outlook string         `json:"outlook" doc:"The same for people, in sentences."`
 	Next    string         `json:"next,omitempty" doc:"What people should do next, in sentences. Omitted if there is nothing to do."`
 	Command string         `json:"command,omitempty" doc:"The command that settles the operation with the advised answer, after that step."`
-	Answers []AnswerOption `json:"answers" nullable:"false" doc:"The four answers with which people can settle an operation. Settling looks at the host again, and applies the same rules."`
+	Answers []AnswerOption `json:"answers" nullable:"false" doc:"The answers that can settle an operation. Settling checks the host again."`
 
 	// These change with every look, so an order's status leaves them out.
 	Evidence  string    `json:"-"`
