@@ -133,6 +133,7 @@ roles:
 	e.do("status web-1", 2, "no order")
 	web := e.request("request web-1 cache-3")
 	e.await("status", "^2 requests wait for your approval(.|\n)*^  "+web+`  guest-destroy of web-1 \(100\), by ben`)
+	e.do("requests show web-1", 0, `(?s)\AGuest: qemu 100 .*No backup`)
 	e.do("status web-1", 3, "guest-destroy of qemu 100")
 	e.do("status 102", 3, "guest-destroy of lxc 102")
 	e.do("approve web-1 102 --yes --key "+key, 0, "writ status "+web+" --wait end")

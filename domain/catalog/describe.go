@@ -22,13 +22,13 @@ func opStarted(e *op.Started) string {
 func claimOf(e *op.Started) string {
 	switch {
 	case e.Keyless:
-		return fmt.Sprintf("attempt %d claimed; benign, so no signature is needed; allowed to %s under policy %d",
+		return fmt.Sprintf("attempt %d; benign, so no signature is needed; allowed to %s under version %d of the policy",
 			e.Attempt, e.SubmittedBy, e.PolicySerial)
 	case e.Standing != nil:
-		return fmt.Sprintf("attempt %d claimed; ordered by %s itself under standing order %s, which %s signed as %s; policy %d",
+		return fmt.Sprintf("attempt %d; ordered by %s itself under standing order %s, which %s signed as %s; version %d of the policy",
 			e.Attempt, e.SubmittedBy, e.Standing.Order.Short(), names(e.Signers), e.Role, e.PolicySerial)
 	}
-	return fmt.Sprintf("attempt %d claimed; signed by %s as %s under policy %d; submitted by %s",
+	return fmt.Sprintf("attempt %d; signed by %s as %s under version %d of the policy; submitted by %s",
 		e.Attempt, names(e.Signers), e.Role, e.PolicySerial, e.SubmittedBy)
 }
 
@@ -92,7 +92,7 @@ func settledBy(r *op.Resolved) string {
 	if r == nil {
 		return ""
 	}
-	return fmt.Sprintf("; on the word of %s as %s under policy %d", names(r.Signers), r.Role, r.PolicySerial)
+	return fmt.Sprintf("; on the word of %s as %s under version %d of the policy", names(r.Signers), r.Role, r.PolicySerial)
 }
 
 func names(signers []op.Signer) string {

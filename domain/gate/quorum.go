@@ -70,7 +70,7 @@ func unusable(noun string, sigs []signature) (Reason, string) {
 	for _, r := range []Reason{KeyRevoked, KeyExpired, BadSignature, UnknownKey} {
 		for _, s := range sigs {
 			if s.state == r {
-				return r, fmt.Sprintf("signatures: none is valid; %s: %s: %s", s.key, s.why, adviceFor(r))
+				return r, fmt.Sprintf("signatures: none is valid (%s: %s): %s", s.key, s.why, adviceFor(r))
 			}
 		}
 	}
@@ -115,7 +115,7 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 			r.name, strings.Join(n.notes, "; "), quoteAll(r.holders))
 	}
 
-	why := fmt.Sprintf("signatures: %d of the %s that role %s requires", len(n.signers), countPeople(r.quorum), r.name)
+	why := fmt.Sprintf("signatures: signed by %d of the %s that role %s requires", len(n.signers), countPeople(r.quorum), r.name)
 	if len(n.notes) > 0 {
 		why += " (" + strings.Join(n.notes, "; ") + ")"
 	}

@@ -30,7 +30,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 				"VMID %d seems free, but the node that says so is not part of a quorate cluster, "+
 					"and its copy may be old", p.Guest.VMID)), nil
 		}
-		return guestGone(ctx, p, nil, fmt.Sprintf("guest %d is gone: no node of the quorate cluster has it", p.Guest.VMID))
+		return guestGone(ctx, p, nil, fmt.Sprintf("guest %d is gone: no node has it, and the cluster has a quorum", p.Guest.VMID))
 	}
 
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)

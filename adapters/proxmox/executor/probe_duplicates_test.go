@@ -22,7 +22,7 @@ func TestProbeOfAnAttemptWithTwoTasks(t *testing.T) {
 		want   op.Effect
 		reason string
 	}{
-		"the other destroyed the guest": {func(*proxmoxtest.Rig) {}, true, missing, op.EffectDone, "no node of the quorate cluster"},
+		"the other destroyed the guest": {func(*proxmoxtest.Rig) {}, true, missing, op.EffectDone, "no node has it, and the cluster has a quorum"},
 		"the other was killed half-way": {
 			proxmoxtest.Kill(cluster.StageAccess), true, "VM is locked (destroyed)", op.EffectPartial, "only root",
 		},

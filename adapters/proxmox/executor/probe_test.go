@@ -172,12 +172,12 @@ func TestProbe(t *testing.T) {
 		{
 			"gone", map[string]proxmoxtest.Answer{
 				proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(), content1: listing(),
-			}, ok, nil, op.EffectDone, nil, "no node of the quorate cluster",
+			}, ok, nil, op.EffectDone, nil, "no node has it, and the cluster has a quorum",
 		},
 		{
 			"gone for an unknown reason", map[string]proxmoxtest.Answer{
 				proxmoxtest.NextID107: proxmoxtest.Free107, content0: listing(), content1: listing(),
-			}, "", nil, op.EffectDone, nil, "no node of the quorate cluster",
+			}, "", nil, op.EffectDone, nil, "no node has it, and the cluster has a quorum",
 		},
 		{
 			"gone, a volume left", map[string]proxmoxtest.Answer{

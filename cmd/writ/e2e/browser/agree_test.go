@@ -46,7 +46,7 @@ func (p *person) readings(kind string, payloads [][]byte) []reading {
 			const w = words.orderWords(o)
 			return '  ' + w.headline + (w.changes ? '\n\n  Could be lost:\n' : '\n\n  Lost for good:\n') + list(w.losses) +
 				(w.changes ? '\n  The call, which ' + o.params.caller + ' sends once it is approved:\n    ' + o.params.call + '\n' + list(w.changes) : '') + (w.instead.length ? '\n  In its place:\n' + list(w.instead) : '') +
-				(w.changes && !words.expectationWords(o).length ? '' : '\n  Only if the host still shows exactly this, else nothing is done:\n') +
+				(w.changes && !words.expectationWords(o).length ? '' : '\n  It only runs if the host still shows exactly this:\n') +
 				words.expectationWords(o).map(([name, value]) => '    ' + name.padEnd(15) + ' ' + value + '\n').join('') + '\n'
 		}
 		const claimText = r => { const w = words.claimWords(r); return '  The claim:    ' + w.says + '\n  What follows: ' + w.follows + '\n' }

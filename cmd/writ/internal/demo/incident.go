@@ -29,7 +29,7 @@ func sceneReused() scene {
 	return scene{
 		title: "The incident: another machine has the number now",
 		story: "In September 2026 a controller destroyed eleven healthy VMs: each delete was sent again\n" +
-			"after Proxmox had given the freed VMID 107 to the next machine. This scene runs such a\n" +
+			"after Proxmox had given the freed VMID to the next machine. This scene runs such a\n" +
 			"controller twice: directly against the host, and then through writ's gateway.\n" +
 			"Source: ionos-cloud/cluster-api-provider-proxmox#856 on GitHub.",
 		play: func(ctx context.Context, w *world) (err error) {

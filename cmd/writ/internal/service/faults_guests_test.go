@@ -8,7 +8,7 @@ import (
 )
 
 func faultsOfTasks() []faultRow {
-	gone := "no node of the quorate cluster"
+	gone := "no node has it, and the cluster has a quorum"
 	kill := func(stage string) func(*faultWorld) {
 		return func(w *faultWorld) {
 			w.inject(cluster.Fault{Kind: cluster.TaskKill, VMID: faultVMID, Stage: stage})

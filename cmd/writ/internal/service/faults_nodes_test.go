@@ -98,7 +98,7 @@ func faultsOfNodes() []faultRow {
 				name: "it goes on before the fence", set: daemon(cluster.Hanging),
 				answer: answered(202, "indeterminate", "596 Connection timed out"), queue: "596 Connection timed out",
 				then:   func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Daemon: cluster.Serving}) },
-				events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 			{
 				name: "it goes on after the fence", set: daemon(cluster.Hanging),
@@ -169,23 +169,23 @@ func faultsOfNodes() []faultRow {
 		{"quorum lost on the answering node only", []faultWay{
 			{
 				name: "before the look", set: func(w *faultWorld) { w.node("pve2", pvesim.NodeControl{Quorate: &off}) },
-				answer: succeeded, events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				answer: succeeded, events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 			{
 				name: "when the guest is gone", set: func(w *faultWorld) {
 					w.atStage(cluster.StageUnlink, func() { w.node("pve2", pvesim.NodeControl{Quorate: &off}) })
 				},
-				answer: succeeded, events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				answer: succeeded, events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 		}},
 		{"clock skew, or a step of a node's clock", []faultWay{
 			{
 				name: "behind, reply lost", set: skewed(-10 * time.Minute), answer: answered(202, "indeterminate", ""), queue: "EOF",
-				events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 			{
 				name: "ahead, reply lost", set: skewed(10 * time.Minute), answer: answered(202, "indeterminate", ""), queue: "EOF",
-				events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 			{
 				name: "the whole cluster's is off by more than clocks may be", set: func(w *faultWorld) {
@@ -202,7 +202,7 @@ func faultsOfNodes() []faultRow {
 				},
 				answer: answered(202, "indeterminate", ""), queue: "EOF",
 				then:   func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Skew: new(-time.Hour)}) },
-				events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 			{
 				name: "set forth an hour before the search", set: func(w *faultWorld) {
@@ -210,7 +210,7 @@ func faultsOfNodes() []faultRow {
 				},
 				answer: answered(202, "indeterminate", ""), queue: "EOF",
 				then:   func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Skew: new(time.Hour)}) },
-				events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+				events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 			},
 		}},
 	}

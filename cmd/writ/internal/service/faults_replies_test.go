@@ -8,7 +8,7 @@ import (
 )
 
 func faultsOfReplies() []faultRow {
-	gone := "no node of the quorate cluster"
+	gone := "no node has it, and the cluster has a quorum"
 	return []faultRow{
 		{"front pveproxy killed or restarted hard", []faultWay{
 			{

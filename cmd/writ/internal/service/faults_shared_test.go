@@ -29,11 +29,11 @@ func TestClusterFaultsWithSharedToken(t *testing.T) {
 	for _, way := range []faultWay{
 		{
 			name: "none", set: func(*faultWorld) {}, answer: succeeded, events: wentWell,
-			end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+			end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 		},
 		{
 			name: "reply lost after the effect", set: lost, answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
-			events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+			events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 		},
 		{
 			name: "reply lost before any effect", set: func(w *faultWorld) { w.onDelete(cluster.Fault{Kind: cluster.FaultCut}) },
@@ -54,7 +54,7 @@ func TestClusterFaultsWithSharedToken(t *testing.T) {
 		{
 			name: "clock set back an hour before the search", set: lost, answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
 			then:   func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Skew: new(-time.Hour)}) },
-			events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+			events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 		},
 		{
 			name: "clock set forth an hour before the search", set: lost, answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
@@ -72,7 +72,7 @@ func TestClusterFaultsWithSharedToken(t *testing.T) {
 		},
 		{
 			name: "held up for 5 s", set: heldUp(5 * time.Second), answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
-			events: wentWell, end: "done", because: "no node of the quorate cluster", volumes: 2, guests: 1, ours: 1,
+			events: wentWell, end: "done", because: "no node has it, and the cluster has a quorum", volumes: 2, guests: 1, ours: 1,
 		},
 	} {
 		t.Run(way.name, func(t *testing.T) {

@@ -133,7 +133,7 @@ func describeTerm(w io.Writer, name, value string) {
 
 // describeExpectations lists what identifies the target.
 func describeExpectations(w io.Writer, x signedop.Expect) {
-	fmt.Fprint(w, "\n  Only if the host still shows exactly this, else nothing is done:\n")
+	fmt.Fprint(w, "\n  It only runs if the host still shows exactly this:\n")
 	row := func(name, value string) {
 		if value != "" {
 			fmt.Fprintf(w, "    %-15s %s\n", name, value)

@@ -92,7 +92,6 @@ func (v *review) printForApprover(w io.Writer, now time.Time) {
 	brief.isBrief = true
 
 	var out strings.Builder
-	writfile.NameGuest(&out, v.order)
 	brief.printDecision(&out, now)
 	fmt.Fprintf(&out, "Identifiers, digests and what remains: writ requests show %.8s\n", string(v.order.Nonce))
 	for line := range strings.Lines(out.String()) {
@@ -141,6 +140,7 @@ func (v *review) printWarnings(w io.Writer) {
 const unsignedTitle = "The service also says the following. No signature covers it:"
 
 func (v *review) printDecision(w io.Writer, now time.Time) {
+	writfile.NameGuest(w, v.order)
 	v.printWarnings(w)
 
 	fmt.Fprintf(w, "\nRequest %s, as it is signed:\n\n", v.order.Nonce.Short())
