@@ -182,6 +182,10 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		return j.fail(now, op.KindTaskFailed, op.EffectPartial, said+", and the target is half done: "+reasonsBesides(said, ev.Reasons), &ev)
 
 	case op.EffectNone:
+		if j.SawDamage {
+			// People have repaired the target since. "No effect" would let the writ take it a second time.
+			break
+		}
 		if in.Finding.NeverStarted {
 			return j.fail(now, op.KindNotExecuted, op.EffectNone,
 				"the host could not start the task, and the target is untouched. "+j.retryAdvice(), &ev)

@@ -151,6 +151,27 @@ func TestNoneIsRefusedAfterPeopleHaveFinishedTheDestroy(t *testing.T) {
 	})
 }
 
+func TestRecoveryNeverRecordsNoEffectAfterSeeingDamage(t *testing.T) {
+	withDestroy(t, "pve2", 1, func(t *testing.T, w *servicetest.World, destroy subject) {
+		n := getInto(w, destroy, "half")
+
+		// Root copies the lost disk back, which leaves no task. The restart rules out leftover processes.
+		disk := pvesim.Volume{VolID: "local-lvm:vm-201-disk-0", Node: "pve2", VMID: 201, Size: 1 << 30, Content: "images", Format: "raw"}
+		sitetest.NoError(t, w.Sim.AddVolume(disk))
+		sitetest.NoError(t, w.Sim.Node("pve2", pvesim.NodeControl{Up: new(false)}))
+		sitetest.NoError(t, w.Sim.Node("pve2", pvesim.NodeControl{Up: new(true)}))
+		clocktest.Pass(10 * time.Minute)
+
+		if o := loadOp(w, n); !o.State.InFlight() {
+			t.Fatalf("got %s, want the op left to people", o.State)
+		}
+		giveAnswer(w, n, queued(w, n).Advice, op.EffectNone)
+		if got := loadOp(w, n).Failed.Effect; got != op.EffectPartial {
+			t.Errorf("got the effect %s, want partial", got)
+		}
+	})
+}
+
 func TestLiftedProtectionIsNoDamage(t *testing.T) {
 	withDestroy(t, "pve1", 1, func(t *testing.T, w *servicetest.World, destroy subject) {
 		w.Stop()
