@@ -318,6 +318,10 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	isMarked := exists && snap.State != ""
 	wasMarked := p.Before.Snapshot != nil && p.Before.Snapshot.State != "" // force also deletes incomplete snapshots
 	halfDeleted := (isMarked && !wasMarked) || s.Now.Lock == "snapshot-delete"
+	if isMarked && !wasMarked {
+		p.note(host.LooksDamaged, "the snapshot is half deleted")
+	}
+
 	gone := fmt.Sprintf("the guest has no such snapshot %s any more", name)
 	switch {
 	case p.taskSucceeded() && exists:
@@ -341,6 +345,7 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	case !exists && s.taskRan():
 		return s.reached(ctx, gone, nil)
 	case !exists:
+		p.note(host.LooksDone, "the snapshot is gone")
 		return s.unclear(op.EffectUnknown, gone+", and writ can't tell who deleted it"), nil
 	}
 
