@@ -55,3 +55,6 @@ func (u UPID) String() string {
 
 // StartTime returns when the task began by its node's clock.
 func (u UPID) StartTime() time.Time { return time.Unix(int64(u.Start), 0).UTC() }
+
+// IsRestore reports whether the task restores a guest from a backup.
+func (u UPID) IsRestore() bool { return u.Type == "qmrestore" || u.Type == "vzrestore" }

@@ -57,7 +57,9 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	}
 	s.noteReplacement("create")
 
-	if api.MatchAny(lateRestoreTexts, p.ExitStatus) && (s.Gone != "" || !sameDisks(p.Before, s.Now)) {
+	mayBeLate := api.MatchAny(lateRestoreTexts, p.ExitStatus)
+	p.failedBeforeEffect = decided && !mayBeLate
+	if mayBeLate && (s.Gone != "" || !sameDisks(p.Before, s.Now)) {
 		decided = decided && f.Evidence.Effect != op.EffectNone
 	}
 

@@ -31,6 +31,8 @@ type Probe struct {
 	neverStarted string    // why the task is known not to have started; see run
 	replaced     bool      // the target is gone or replaced although the op should keep it
 	signs        signs
+
+	failedBeforeEffect bool // the task's error alone proves that it has lost nothing
 }
 
 // taskSucceeded reports whether the attempt's own task was successful.

@@ -1,6 +1,7 @@
 package executor_test
 
 import (
+	"net/url"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
@@ -44,4 +45,81 @@ func TestFailedOpIsNotCreditedWithLaterEffect(t *testing.T) {
 			})
 		})
 	}
+}
+
+// restoreByHand restores a backup over container 107, or in its place.
+func restoreByHand(r *proxmoxtest.ClassRig, archive string) {
+	r.AsRoot("POST", "/nodes/pve1/lxc?vmid=107&restore=1&force=1&storage=local-lvm&ostemplate="+url.QueryEscape(archive))
+}
+
+// A repaired container can be identical to the announced one, so nothing else would stop its writ from running again.
+func TestRepairDoesNotHideWhatAFailedTaskDid(t *testing.T) {
+	for name, c := range map[string]struct {
+		class             op.Class
+		stage, text       string
+		repeats, restores bool
+	}{
+		"destroy, finished and restored": {op.GuestDestroy, "free:1", "I/O error", true, true},
+		"restore, restored":              {op.RestoreOverwrite, "extract", "I/O error", false, true},
+		"restore that lost its backup":   {op.RestoreOverwrite, "extract", "volume 'nfs:backup/x' does not exist", false, true},
+		"rollback, repeated":             {op.SnapshotRollback, "volume:1", "I/O error", true, false},
+		"rollback, restored":             {op.SnapshotRollback, "volume:1", "I/O error", false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
+				intent := r.Fit(c.class, pvesim.LXC)
+				archive := r.Backup(107)
+				first := r.Order(intent)
+				r.Fault(cluster.Fault{Kind: cluster.TaskFail, Stage: c.stage, Text: c.text})
+				ending := first.Play()
+				ending.Want(t, "none", op.EffectPartial)
+
+				if c.class == op.SnapshotRollback {
+					r.Sim.EditGuest(107, map[string]string{"lock": ""})
+				}
+				if c.repeats {
+					r.AsRoot(first.L.Request.Method, first.L.Request.Path)
+				}
+				if c.restores {
+					restoreByHand(r, archive)
+				}
+				r.AsRoot("POST", "/nodes/pve1/lxc/107/status/start")
+
+				first.Conclude(&ending)
+				ending.Want(t, "none", op.EffectUnknown)
+				if !ending.Finding.ShowsEffect() {
+					t.Errorf("people could settle it as none: %s", ending.Reasons())
+				}
+			})
+		})
+	}
+}
+
+func TestRestoreThatFailedBeforeAnyEffectIgnoresLaterRestores(t *testing.T) {
+	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
+		intent := r.Fit(op.RestoreOverwrite, pvesim.LXC)
+		first := r.Order(intent)
+		r.Fault(cluster.Fault{Kind: cluster.TaskFail, Text: "unable to restore CT 107 - can't overwrite running container"})
+		ending := first.Play()
+
+		r.Sim.EditGuest(107, map[string]string{"lock": ""})
+		restoreByHand(r, intent.Params.Archive)
+
+		first.Conclude(&ending)
+		ending.Want(t, "none", op.EffectNone)
+	})
+}
+
+func TestFailedSnapshotDeletionIgnoresDeletionsOfOtherSnapshots(t *testing.T) {
+	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
+		first := r.Order(r.Fit(op.SnapshotDelete, pvesim.LXC))
+		r.Fault(cluster.Fault{Kind: cluster.TaskFail, Text: "an unknown error"})
+		ending := first.Play()
+
+		r.AsRoot("POST", "/nodes/pve1/lxc/107/snapshot?snapname=hourly")
+		r.AsRoot("DELETE", "/nodes/pve1/lxc/107/snapshot/hourly")
+
+		first.Conclude(&ending)
+		ending.Want(t, "none", op.EffectNone)
+	})
 }

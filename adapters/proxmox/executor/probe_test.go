@@ -523,7 +523,8 @@ func TestProbeForcedStop(t *testing.T) {
 				proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On("GET /nodes/pve1/lxc/107/config", conf).On("GET /nodes/pve1/lxc/107/status/current", c.status).On(content0,
 				listing(disk0)).
-				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
+				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
+				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data("[]"))
 			l := proxmoxtest.Launching(before, c.query)
 			l.At = time.Now().Add(-100 * time.Second)
 			f, err := r.Host().Executors()[op.GuestDestroy].Probe(t.Context(), l, "no such volume group", nil)

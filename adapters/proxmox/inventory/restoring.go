@@ -37,7 +37,6 @@ func (cl *Cluster) RestoredAfter(ctx context.Context, vmid int, upid string) (bo
 	rows, err := cl.ListTasks(ctx, earlier.Node, url.Values{"vmid": {api.FormatVMID(vmid)}})
 	return slices.ContainsFunc(rows, func(row TaskRow) bool {
 		u, _ := api.ParseUPID(row.UPID)
-		isRestore := u.Type == "qmrestore" || u.Type == "vzrestore"
-		return isRestore && u.Start > earlier.Start && host.Succeeded(row.Status)
+		return u.IsRestore() && u.Start > earlier.Start && host.Succeeded(row.Status)
 	}), err
 }
