@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
 
@@ -138,6 +140,23 @@ func strictDatabase(t *testing.T, projections bool) (connection, user, passwordF
 		_ = server.Stop(now)
 	})
 	return "esdb://" + server.Addr + "?tlsCAFile=" + url.QueryEscape(files.CertFile), "writ", passwordFile, administratorFile
+}
+
+func TestAllowAccountAcceptsUnfinishedCopy(t *testing.T) {
+	source, user, password, administrator := strictDatabase(t, false)
+	dir := filepath.Join(t.TempDir(), "lab")
+	walk{t}.do("init", dir, "--eventstoredb", source, "--eventstoredb-username", user, "--eventstoredb-password-file", password)
+
+	target, user, _, _ := strictDatabase(t, false)
+	t.Setenv(config.EnvPrefix+"STORE_EVENTSTOREDB_CONNECTION", target)
+	path := filepath.Join(dir, "writ.yaml")
+	c, err := config.Load(path, os.Environ())
+	must(t, err)
+	unfinished, err := ledger.CreateTarget(t.Context(), c, "3f9c2ab41d6e4a70", slog.New(slog.DiscardHandler))
+	must(t, err)
+	must(t, unfinished.Close())
+
+	wantSaid(t, mustRun(t, "store", "allow-account", "--config", path, "--administrator-password-file", administrator), user)
 }
 
 // A walk uses the program as people do.
