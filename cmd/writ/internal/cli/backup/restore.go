@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,27 +9,18 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
-	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/archive"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
-	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
-	"github.com/writ-pve/writ/cmd/writ/internal/service"
-	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
-	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/engine/leader"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/restore"
 )
 
@@ -306,155 +296,3 @@ func (r *restoration) confirmOlderPolicy(ctx context.Context, since restore.Comp
 	}
 	return err
 }
-
-// adopt makes the unpacked ledger the valid one, and fits the configuration to this machine.
-func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
-	if err := r.loadConfig(); err != nil {
-		return err
-	}
-	if err := r.restorePolicy(ctx, store); err != nil {
-		return err
-	}
-	if err := r.fitHost(ctx); err != nil {
-		return err
-	}
-
-	withoutWipes := *r.conf
-	withoutWipes.Host.Proxmox.WipePasswordFile = ""
-	host, err := pvehost.Open(&withoutWipes, nil)
-	if err != nil {
-		return err
-	}
-	defer host.Close()
-
-	r.Say("Comparing the ledger with Proxmox VE.")
-	var guests []hostGuest
-	since, err := ledger.CompareWithHost(ctx, store, host, func(g op.Guest, c inventory.GuestConfig) {
-		guests = append(guests, hostGuest{g, c})
-	})
-	if err != nil {
-		return fmt.Errorf("ask Proxmox VE what has happened since the backup: %w", pvehost.Flags{Config: r.f.config}.Explain(err))
-	}
-
-	if err := r.confirmOlderPolicy(ctx, since); err != nil {
-		return err
-	}
-	warnings, err := policychange.RestoreVetoes(r.conf.Policy.Path, since, r.Now())
-	if err := errors.Join(err, r.listChanges(ctx, store, since)); err != nil {
-		return err
-	}
-	r.result.Warnings = append(r.result.Warnings, warnings...)
-
-	self, err := r.chooseSelf(ctx, guests)
-	if err != nil {
-		return err
-	}
-	if err := r.editConfig(func(d *yamledit.Draft) { r.setSelf(d, self) }, r.dropRootPassword, r.fitAddresses); err != nil {
-		return err
-	}
-
-	if err := errors.Join(r.conf.EndSignIns(), ledger.RevokeTokensOfRemoved(ctx, store, r.conf, since, r.Now())); err != nil {
-		return err
-	}
-	if err := r.listAccess(); err != nil {
-		return err
-	}
-	r.checkPageAddress(ctx)
-
-	if err := service.DeleteViews(r.conf.Store.Views); err != nil {
-		return err
-	}
-	reason := "restored the backup of " + backupTime(r.backup.MadeAt)
-	r.result.Audience, err = ledger.AcceptRollback(ctx, store, r.conf, reason, since)
-	return err
-}
-
-// restorePolicy makes the policy file say what was in force, because the service loads it at its start. An older backup may
-// hold a draft, or a broken file.
-func (r *restoration) restorePolicy(ctx context.Context, store *ledger.Ledger) error {
-	path, o := r.conf.Policy.Path, r.f.policy
-	isUnchanged := func(p placement) bool { return p.to == path && files.Holds(path, string(p.Data)) }
-	if r.backup.PolicyInForce && slices.ContainsFunc(r.places, isUnchanged) {
-		return nil // it may retire a key that the stopped service still knew
-	}
-	inForce, err := policychange.InLedger(ctx, store)
-	if err != nil {
-		return err
-	}
-	o.LoadDraft = cmp.Or(o.LoadDraft, policychange.No)
-	change, err := policychange.Against(path, inForce, o)
-	if err != nil {
-		return err
-	}
-	r.result.Effect = change.Effect(ctx, r.Now())
-	r.result.Print(r.Err)
-	return change.Write()
-}
-
-// finish moves the ledger into its place, and starts the service.
-func (r *restoration) finish(ctx context.Context) error {
-	if err := files.GiveToOwnerOf(r.state, filepath.Base(r.work)); err != nil {
-		return err
-	}
-	if err := r.moveChanges(); err != nil {
-		return err
-	}
-
-	// Enable the units before the ledger is in place, because a restore can't be repeated after that.
-	inSystemd := systemd.Runs(ctx, r.f.config)
-	if inSystemd {
-		if err := r.enableUnits(ctx); err != nil {
-			return err
-		}
-	}
-
-	if err := os.Rename(r.unpacked(archive.LedgerFolder), r.conf.Store.Embedded.Path); err != nil { // fails if a ledger has appeared
-		return err
-	}
-	r.result.Restored = true
-	r.result.Ledger = r.backup.Ledger
-	r.result.MadeAt = r.backup.MadeAt
-
-	err := syncFolder(r.state)
-	switch {
-	case err != nil:
-	case inSystemd:
-		err = r.startRestored(ctx)
-		r.result.Running = err == nil
-	case inContainer():
-		r.result.Next = []string{"docker compose up -d"}
-	default:
-		r.result.Next = systemd.StartCommands(r.f.config)
-	}
-
-	// The report can't be made again, so it is also shown after a failure.
-	return errors.Join(r.Show(r.result, r.result.text), err)
-}
-
-func (r *restoration) enableUnits(ctx context.Context) error {
-	if err := systemd.Control(ctx, "enable", systemd.ServiceUnit); err != nil {
-		return err
-	}
-	if err := systemd.EnableTrustTimer(ctx, r.f.config); err != nil {
-		return err
-	}
-	if files.Missing(filepath.Join(filepath.Dir(r.f.config), pagecert.SourceName)) {
-		return nil // there is no certificate to renew
-	}
-	return systemd.Control(ctx, "enable", "--now", systemd.RenewalUnit)
-}
-
-func (r *restoration) startRestored(ctx context.Context) error {
-	r.Say("Starting the service.")
-	if err := systemd.Control(ctx, "restart", systemd.ServiceUnit); err != nil {
-		return err
-	}
-	client, err := apiclient.Local(r.conf)
-	if err != nil {
-		return err
-	}
-	return client.AwaitReady(ctx)
-}
-
-// inContainer reports whether this program runs in writ's own image, which has no shell.
-func inContainer() bool { return files.Missing("/bin/sh") }
