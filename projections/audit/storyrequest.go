@@ -10,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // requestSteps describes the op's request for approval and its state; empty if there is none.
@@ -82,8 +81,7 @@ func lapsedApprovals(events []eventstore.Recorded) (words string) {
 	if err != nil || len(h.Approvals) == 0 {
 		return ""
 	}
-	envelope, _ := h.Envelope() // after an error, Parse fails too
-	u, err := signedop.Parse(envelope)
+	u, err := h.Writ()
 	if err != nil {
 		return ""
 	}
@@ -111,6 +109,6 @@ func madeWords(e *request.Made) (text string, details []string, standing bool) {
 		fmt.Sprintf("the document says: %q, requested by %s, valid from %s to %s",
 			h.Order.Reason, h.Order.RequestedBy, stamp(h.Order.NotBefore), stamp(h.Order.ExpiresAt)),
 		needs,
-		"the plan showed what would be lost: " + plural(uint64(len(e.Plan.TakesAway)), "thing", "things"),
+		"the plan showed what would be lost: " + plural(uint64(len(e.Plan.TakesAway)), "item", "items"),
 	}, standing
 }

@@ -194,7 +194,7 @@ func signedText(w io.Writer, r *requests.OpRequest) {
 			brief.Wait = nil
 		}
 		if onlyAwaitsDay(r) {
-			brief.Why = "enough people have signed. " + followAdvice(r)
+			brief.Why = "for that date; enough people have signed. " + followAdvice(r)
 		}
 
 		signersText(w, &brief)
