@@ -184,6 +184,11 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 		}
 		return nonces, nil
 	})
+	if errors.Is(err, ErrUnknownID) { // a guest's name or VMID can look like an id
+		if it, err := inFlightOnGuest(r.Ops, given); err == nil {
+			return it, nil
+		}
+	}
 	if err != nil {
 		return ops.RecoveryItem{}, err
 	}

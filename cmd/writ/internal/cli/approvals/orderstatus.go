@@ -48,6 +48,25 @@ func meansGuest(given string) bool {
 	return !isFile && !apiclient.IsID(given) && !strings.ContainsAny(given, `/\`) && !strings.HasSuffix(given, ".writ")
 }
 
+// findOrderOrGuest is findOrder, but also accepts a guest's name or VMID.
+func (a *app) findOrderOrGuest(ctx context.Context, c *apiclient.Client, given string) (requests.Order, *signedop.Unverified, error) {
+	if meansGuest(given) {
+		n, err := c.OrderOfGuest(ctx, a.Err, given)
+		if err != nil {
+			return requests.Order{}, nil, err
+		}
+		return findOrder(ctx, c, string(n))
+	}
+
+	o, writ, err := findOrder(ctx, c, given)
+	if writ == nil && isUnknownOrder(err) { // a guest's name or VMID can look like an id
+		if n, err := c.OrderOfGuest(ctx, a.Err, given); err == nil {
+			return findOrder(ctx, c, string(n))
+		}
+	}
+	return o, writ, err
+}
+
 // findOrder reads the order with an id, or that with a writ file's nonce. The writ is nil for an id.
 func findOrder(ctx context.Context, c *apiclient.Client, given string) (requests.Order, *signedop.Unverified, error) {
 	_, writ, err := writfile.ReadWrit(given) // first, because a file may be named after its nonce
@@ -103,15 +122,7 @@ func afterRestore(ctx context.Context, c *apiclient.Client, id string, writ *sig
 
 // showOrder prints the status of an order. While it waits, it prints the intermediate statuses to standard error.
 func (a *app) showOrder(ctx context.Context, c *apiclient.Client, id, wait string) error {
-	if meansGuest(id) {
-		n, err := c.OrderOfGuest(ctx, a.Err, id)
-		if err != nil {
-			return err
-		}
-		id = string(n)
-	}
-
-	o, writ, err := findOrder(ctx, c, id)
+	o, writ, err := a.findOrderOrGuest(ctx, c, id)
 	if err != nil {
 		return err
 	}

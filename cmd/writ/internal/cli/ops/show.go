@@ -52,10 +52,17 @@ writ submit or writ inspect has printed. With a guest's name or number, it shows
 
 // findOp returns the op with an id, or the newest op of a guest.
 func (a *app) findOp(ctx context.Context, c *apiclient.Client, given string) (op.Nonce, error) {
-	if apiclient.IsID(given) {
-		return c.FindNonce(ctx, given)
+	if !apiclient.IsID(given) {
+		return c.OpOfGuest(ctx, a.Err, given)
 	}
-	return c.OpOfGuest(ctx, a.Err, given)
+
+	n, err := c.FindNonce(ctx, given)
+	if errors.Is(err, apiclient.ErrUnknownID) { // a guest's name or VMID can look like an id
+		if n, err := c.OpOfGuest(ctx, a.Err, given); err == nil {
+			return n, nil
+		}
+	}
+	return n, err
 }
 
 func opText(w io.Writer, o ops.Op) {
