@@ -23,9 +23,11 @@ func TestOnlySetupAndRehearsalsCatchHangups(t *testing.T) {
 func TestHangupInterruptsARehearsal(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	if signal.Ignored(syscall.SIGHUP) {
-		t.Skip("the tests run under nohup")
-	}
+
+	// Under nohup, the command would inherit an ignored SIGHUP. A signal that this process handles is reset instead.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 
 	path := filepath.Join(t.TempDir(), "writ.yaml")
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
