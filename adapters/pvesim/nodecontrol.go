@@ -125,6 +125,7 @@ func (s *Sim) switchPower(n *cluster.Node, up bool) func() error {
 	servers := s.servers[n]
 	if up {
 		n.Boot = s.clock.Now()
+		s.tasks.LogOf(n).NoticeDeadTasks()
 		for _, g := range s.guests.Guests {
 			if g.Node == n {
 				s.guests.NoteStatus(g)
@@ -231,6 +232,15 @@ func (s *Sim) ForgetTask(upid string) {
 			if t := s.tasks.LogOf(n).Logs[upid]; t != nil && !t.Alive {
 				s.tasks.LogOf(n).Forget(upid)
 			}
+		}
+	})
+}
+
+// RemoveTaskLogs deletes the log files of a node's tasks, including those that are running. The lists keep their rows.
+func (s *Sim) RemoveTaskLogs(node string) {
+	s.clock.Do(func() {
+		if n := s.cluster.Nodes[node]; n != nil {
+			clear(s.tasks.LogOf(n).Logs)
 		}
 	})
 }

@@ -134,3 +134,41 @@ func TestClusterLogNumbersItsEntriesInText(t *testing.T) {
 	row, _ := rows[0].(map[string]any)
 	check(t, "uid", row["uid"], any("2"))
 }
+
+// listedTask returns the newest row of pve1's tasks.
+func listedTask(r *rig) map[string]any {
+	rows, _ := r.call("GET", "/nodes/pve1/tasks?source=all&limit=1", admin, "").Data.([]any)
+	row, _ := rows[0].(map[string]any)
+	return row
+}
+
+func TestNodeDatesDeadTaskWhenItIsBack(t *testing.T) {
+	r := newRig(t, pvesim.Pace{})
+	r.vm(101, 1)
+	r.inject(cluster.Fault{Kind: cluster.TaskHold, Stage: "start"})
+	r.upid("DELETE", "/nodes/pve1/qemu/101", admin)
+
+	for _, up := range []bool{false, true, false, true} { // the second outage doesn't move the end again
+		check(t, "switch the node", r.sim.Node("pve1", pvesim.NodeControl{Up: &up}), nil)
+		r.clock.Advance(time.Hour)
+	}
+
+	row := listedTask(r)
+	check(t, "status", row["status"], "unexpected status")
+	check(t, "end", fmt.Sprintf("%.0f", row["endtime"]), fmt.Sprint(1795416000+3600))
+}
+
+func TestTaskWithoutLogIsOnlyListed(t *testing.T) {
+	r := newRig(t, pvesim.Pace{})
+	r.vm(101, 1)
+	held := r.inject(cluster.Fault{Kind: cluster.TaskHold, Stage: "start"})
+	upid := r.upid("DELETE", "/nodes/pve1/qemu/101", admin)
+
+	r.sim.RemoveTaskLogs("pve1")
+	check(t, "status of its own route", r.call("GET", "/nodes/pve1/tasks/"+upid+"/status", admin, "").Status, 400)
+	check(t, "while it runs", listedTask(r)["status"], "RUNNING")
+
+	held.Release()
+	r.clock.Advance(time.Minute)
+	check(t, "after its success", listedTask(r)["status"], "unexpected status")
+}

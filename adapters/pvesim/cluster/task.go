@@ -30,6 +30,8 @@ type Task struct {
 	listed   bool // in the list of active tasks
 	reaped   bool // its parent archives it when it ends
 
+	diedWithNode bool // and the node hasn't noticed that yet
+
 	stages        []Stage
 	faultsApplied bool // to the coming stage
 	timePassed    bool // the coming stage's duration has passed
@@ -299,9 +301,14 @@ func (t *Task) finish(exit string) {
 		return
 	}
 
+	if t.s.LogOf(t.Node).Logs[t.UPID] == nil {
+		exit = "unexpected status" // the host reads the verdict from the log
+	}
+
 	t.Alive = false
 	t.exit = exit
 	t.end = t.Node.Now().Unix()
+	t.diedWithNode = t.Node.Down
 	t.epoch++
 	if t.abandon != nil {
 		t.abandon()

@@ -167,6 +167,17 @@ func (l *TaskLog) Running() []*Task {
 	return slices.SortedFunc(maps.Keys(l.inFlight), func(a, b *Task) int { return a.PID - b.PID })
 }
 
+// NoticeDeadTasks dates the end of the tasks that died with their node. A task's listed end is when the node notices it
+// (RESTEnvironment.pm#active_workers), which is after its next start.
+func (l *TaskLog) NoticeDeadTasks() {
+	for _, t := range slices.Concat(l.index1, l.index) {
+		if t.diedWithNode {
+			t.diedWithNode = false
+			t.end = t.Node.Now().Unix()
+		}
+	}
+}
+
 // Forget removes a task's log file and its rows.
 func (l *TaskLog) Forget(upid string) {
 	gone := func(t *Task) bool { return t.UPID == upid }
