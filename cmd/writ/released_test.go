@@ -354,7 +354,8 @@ const (
 	nextRelease  = "b937523"
 	thirdRelease = "7bebeb9"
 
-	beforeAdvice = "a67e5631" // its resolutions have no evidence
+	beforeAdvice     = "a67e5631" // its resolutions have no evidence
+	beforePromptLook = "2ea8fb58" // only people end an op with an unknown effect
 )
 
 // TestUpgrade runs testdata/upgrade/*.txtar: what docs/upgrade.md promises, with the program of
@@ -366,7 +367,7 @@ func TestUpgrade(t *testing.T) {
 	must(t, requireTools("ssh-keygen"))
 	for release, patterns := range map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
-		beforeAdvice: {"fourteenth/*"},
+		beforeAdvice: {"fourteenth/*"}, beforePromptLook: {"fifteenth/*"},
 	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

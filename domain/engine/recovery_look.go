@@ -39,7 +39,9 @@ func (r *recovery) lookAgain(ctx context.Context, t *leader.Term, h op.Header, o
 
 	if t.IsReady() {
 		l.raised = r.fenceBeforeSettling(ctx, h, o)
-	} else { // this may be an old copy of the ledger, which must not write to the host
+	} else {
+		// This may be an old copy of the ledger, which must not write to the host. It may also lack a later attempt that took
+		// effect. Without a fence, people can spend the nonce, but never free it.
 		l.raised.Err = errors.New("the host hasn't confirmed that this ledger is the newest copy")
 	}
 

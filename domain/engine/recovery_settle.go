@@ -65,10 +65,6 @@ func (r *recovery) settleHeld(
 			Detail: "nothing was settled: the check of the host was interrupted; submit the resolution again",
 		}
 	}
-	if !ready && look.Cause != job.CauseRunning {
-		// An old copy may lack a later attempt that took effect. So it may spend the nonce, but never free it.
-		look.Cause = job.CauseNoHost
-	}
 
 	// Unless the op ends here, recovery checks it again at once.
 	r.noteDoubt(&o, look, now)
@@ -92,7 +88,12 @@ func (r *recovery) settleHeld(
 			}
 		}
 	}
-	return r.recordVerdict(ctx, t, o, raised, verdictEvents(h, &o, doc, resolved, doubt.Loss()), doc.Effect)
+
+	a := r.recordVerdict(ctx, t, o, raised, verdictEvents(h, &o, doc, resolved, doubt.Loss()), doc.Effect)
+	if settled := a.Outcome == job.Succeeded || a.Outcome == job.Failed; settled && look.Finding.Unlock != "" {
+		a.Detail += fmt.Sprintf(". The guest is still locked. Unless a task is running for it, run on %s: %s", o.Launching.Node, look.Finding.Unlock)
+	}
+	return a
 }
 
 func conflict(o *op.Op, why string) job.Answer {

@@ -106,7 +106,7 @@ func ResolutionIn(e Event) (*Resolved, Effect) {
 	return nil, ""
 }
 
-// ShowsDamage reports whether the attempt is known to be half done: by its effect or, if people signed "unknown", by what writ saw.
+// ShowsDamage reports whether the attempt is known to be half done: by its effect or, if that is unknown, by what writ saw.
 func (e *Failed) ShowsDamage() bool {
 	return e.Effect == EffectPartial || (e.Evidence != nil && e.Evidence.Effect == EffectPartial)
 }

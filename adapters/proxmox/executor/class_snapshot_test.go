@@ -169,7 +169,7 @@ func TestSnapshotFindings(t *testing.T) {
 		want          op.Effect
 		says          string
 	}{
-		{"fails half-way", qemu, op.SnapshotRollback, fails("volume:1", lv), nothing, op.EffectPartial, "qm unlock or pct unlock 107"},
+		{"fails half-way", qemu, op.SnapshotRollback, fails("volume:1", lv), nothing, op.EffectPartial, "(qm unlock 107)"},
 		{"fails half-way", lxc, op.SnapshotRollback, fails("volume:1", lv), nothing, op.EffectPartial, "locked (rollback)"},
 		{"fails half-way", qemu, op.SnapshotDelete, fails("volume:1", lv), nothing, op.EffectPartial, "delete it there with force"},
 		{"fails half-way", lxc, op.SnapshotDelete, fails("volume:1", lv), nothing, op.EffectPartial, "did not finish"},

@@ -57,12 +57,29 @@ func (p *Probe) withSigns(ctx context.Context, f host.Finding) host.Finding {
 		f.Summary = p.signs.summary
 	}
 
+	if g := p.signs.guest; g != nil && p.hasLeftLock(g.Lock) {
+		f.Unlock = unlockCommand(p.Guest)
+	}
+
 	// Without quorum, the guest's configuration may be an old copy.
 	if proof := p.proofNotDone(); proof != "" && p.hasQuorum(ctx, p.signs.guest.Node) {
 		f.NotDone = proof
 	}
 	return f
 }
+
+// taskLocks are the locks that a task leaves on its guest if it dies. Any other lock belongs to another task.
+var taskLocks = map[op.Class]string{
+	op.GuestDestroy: "destroyed", op.RestoreOverwrite: "create", op.BackupCreate: "backup",
+	op.SnapshotCreate: "snapshot", op.SnapshotRollback: "rollback", op.SnapshotDelete: "snapshot-delete",
+}
+
+// hasLeftLock reports whether a lock is the kind that the attempt's task leaves behind.
+func (p *Probe) hasLeftLock(lock string) bool {
+	return lock != "" && lock == taskLocks[p.Attempt.Class] && !p.taskSucceeded()
+}
+
+func unlockCommand(g op.Guest) string { return fmt.Sprintf("%s unlock %d", toolFor(g.Type), g.VMID) }
 
 // proofNotDone names a value that the op would have changed for good, and that is unchanged; empty if there is none. Backups and
 // pools have no such value, because they can be made again.

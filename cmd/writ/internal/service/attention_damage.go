@@ -16,7 +16,7 @@ func (l look) damage(ctx context.Context) ([]attention.Entry, error) {
 	view, damaged := status.New(l.service.views.of(status.View{})), make(map[string]bool)
 	q := status.Query{From: l.now.AddDate(0, 0, -7), Current: true, Limit: status.MaxLimit}
 	q.Selects = func(o *status.Op) bool {
-		mayBeDamaged := o.Effect == op.EffectPartial || (o.Effect == op.EffectUnknown && o.Kind == op.KindResolved)
+		mayBeDamaged := o.Effect == op.EffectPartial || o.Effect == op.EffectUnknown
 		return mayBeDamaged && l.now.Sub(o.Since) < attention.DamageShown
 	}
 	failed, err := view.List(ctx, q)
@@ -42,7 +42,7 @@ func (l look) damage(ctx context.Context) ([]attention.Entry, error) {
 	return attention.OfDamage(ended, l.now), err
 }
 
-// withSeenDamage keeps an op that people settled as unknown only if writ saw damage. The view has no evidence, so this reads the op.
+// withSeenDamage keeps an op whose effect is unknown only if writ saw damage. The view has no evidence, so this reads the op.
 func (l look) withSeenDamage(ctx context.Context, failed []status.Op) (damaged []status.Op, _ error) {
 	store := l.service.Store
 	for _, row := range failed {

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +20,9 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-var troubles = []string{"crash-early", "crash-call", "crash-task", "reply", "call", "killed", "half", "dropped", "forgotten", "off"}
+var troubles = []string{
+	"crash-early", "crash-call", "crash-task", "reply", "call", "killed", "half", "dropped", "forgotten", "off", "repair", "repair-crash",
+}
 
 // getInto runs an op into one of the troubles.
 func getInto(w *servicetest.World, s subject, trouble string) (n op.Nonce) {
@@ -52,6 +55,8 @@ func getInto(w *servicetest.World, s subject, trouble string) (n op.Nonce) {
 		n, _ = runInto(w, s.intent, cluster.Fault{Kind: cluster.TaskKill, Stage: "start"})
 	case "half":
 		n, _ = runInto(w, s.intent, cluster.Fault{Kind: cluster.TaskKill, Stage: s.middle})
+	case "repair", "repair-crash":
+		n = getIntoRepair(w, s, trouble == "repair-crash")
 	case "dropped":
 		n, _ = runInto(w, s.intent, cluster.Fault{Kind: cluster.TaskForget})
 	case "forgotten":
@@ -66,11 +71,38 @@ func getInto(w *servicetest.World, s subject, trouble string) (n op.Nonce) {
 	return n
 }
 
+// getIntoRepair kills a task that has had an effect. People then hide that effect, and restart the node.
+func getIntoRepair(w *servicetest.World, s subject, crashes bool) op.Nonce {
+	volumes := w.Sim.Volumes()
+	n, _ := runInto(w, s.intent, cluster.Fault{Kind: cluster.TaskKill, Stage: cmp.Or(s.afterEffect, s.middle)})
+	if crashes {
+		crash(w)
+	}
+
+	for _, up := range []bool{false, true} {
+		sitetest.NoError(w.T, w.Sim.Node("pve1", pvesim.NodeControl{Up: &up}))
+	}
+	for _, v := range volumes {
+		if !slices.ContainsFunc(w.Sim.Volumes(), func(now pvesim.Volume) bool { return now.VolID == v.VolID }) {
+			sitetest.NoError(w.T, w.Sim.AddVolume(v))
+		}
+	}
+	w.Sim.EditGuest(201, map[string]string{"lock": ""})
+	w.Sim.PowerGuest(201, s.intent.Class == op.GuestStop)
+
+	if crashes {
+		w.Start()
+	}
+	clocktest.Pass(5 * time.Minute) // recovery looks again
+	return n
+}
+
 // sampleOfTable is the part of the table that runs at the slow level.
 var sampleOfTable = []string{
 	"guest-destroy/half/partial", "guest-destroy/off/unknown", "guest-destroy/killed/done", "guest-destroy/crash-early/unknown",
 	"restore-overwrite/killed/done", "snapshot-rollback/forgotten/done", "guest-stop/call/done", "guest-stop/dropped/done",
 	"backup-delete/killed/done", "storage-wipe/half/none",
+	"guest-destroy/repair-crash/none", "snapshot-rollback/repair/none", "snapshot-rollback/repair-crash/none", "backup-delete/repair-crash/none",
 }
 
 func TestQueueAcceptsExactlyTheOfferedAnswers(t *testing.T) {
@@ -102,11 +134,17 @@ func playRow(t *testing.T, class op.Class, trouble string, answer op.Effect) {
 
 	n := getInto(w, s, trouble)
 	it := queued(w, n)
+	repaired := strings.HasPrefix(trouble, "repair")
+	if repaired && len(tasksBehind(w.Sim.Effects()[before:])) != 1 {
+		t.Fatalf("got %+v, want an effect to repair", w.Sim.Effects()[before:])
+	}
 	if mustEnd := trouble == "crash-early" || trouble == "crash-task" || trouble == "reply"; mustEnd && it != nil {
 		t.Fatalf("recovery should have ended it: %+v", it.Advice)
 	}
 	if it != nil {
-		checkAdviceAgainstHost(t, it.Advice, s, w.Sim.Effects()[before:], trouble != "off")
+		if !repaired { // a repaired target misleads the advice about done, but none must stay refused
+			checkAdviceAgainstHost(t, it.Advice, s, w.Sim.Effects()[before:], trouble != "off")
+		}
 		wantAll(t, statusText(w), it.Advice.Why)
 		giveAnswer(w, n, it.Advice, answer)
 	}
@@ -114,6 +152,9 @@ func playRow(t *testing.T, class op.Class, trouble string, answer op.Effect) {
 	// The same writ is delivered again, once any fence is over.
 	sitetest.NoError(t, w.Sim.Node(node, pvesim.NodeControl{Up: new(true)}))
 	o := loadOp(w, n)
+	if repaired && o.State == op.StateFailedClean {
+		t.Errorf("the repair has freed the nonce: %+v", o.Failed)
+	}
 	if o.FenceStands() {
 		clocktest.Pass(6 * time.Minute)
 	}
