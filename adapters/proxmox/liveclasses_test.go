@@ -85,7 +85,7 @@ func TestLiveAmbiguousLaunches(t *testing.T) {
 					return
 				}
 				e.Want(t, "ambiguous", op.EffectUnknown)
-				proxmoxtest.WantFence(t, e.Fence, false, false, string(class), "look whether one is still waiting on node pve1")
+				proxmoxtest.WantFence(t, e.Fence, false, false, string(class), "may still be waiting on node pve1")
 				if len(o.Kinds()) > 0 {
 					t.Errorf("effects: got %v, want none", o.Kinds())
 				}
@@ -285,7 +285,7 @@ func TestLiveFence(t *testing.T) {
 			t.Fatal(err)
 		}
 		proxmoxtest.WantFence(t, f, false, false,
-			"nothing at the host holds back a request of class "+string(class), "restart pvedaemon and pveproxy")
+			"nothing at the host holds back a request of class "+string(class), "may still be waiting on node")
 		if f.Digest != "" {
 			t.Errorf("digest: got %s, want none: the guest is not protected", f.Digest)
 		}

@@ -313,7 +313,7 @@ func TestWipeDiskAnswerLost(t *testing.T) {
 				e := o.Play()
 				e.Want(t, "ambiguous", op.EffectUnknown, c.says)
 				if in.Hits() != 1 || e.Adopted || e.Fence.Confirmed ||
-					!strings.Contains(strings.Join(e.Fence.Reasons, "; "), "restart pvedaemon and pveproxy on node pve1") {
+					!strings.Contains(strings.Join(e.Fence.Reasons, "; "), "still waiting on node pve1") {
 					t.Errorf("hits %d, adopted %v, fence %+v; want one, no task taken for its own, and no fence",
 						in.Hits(), e.Adopted, e.Fence)
 				}

@@ -90,11 +90,11 @@ func lostGuestText(p *Probe) string {
 
 func notRestoredText(p *Probe) string {
 	return fmt.Sprintf("%s is not restored; the backup is untouched: "+
-		"read the cause in the task's log, and restore again in Proxmox VE, from an older backup if this one is damaged", p.Attempt.archive())
+		"read the cause in the task's log, and restore again through writ, from an older backup if this one is damaged", p.Attempt.archive())
 }
 
 func unlockAdvice(g op.Guest, node string) string {
-	return fmt.Sprintf("unlock it on node %s (%s unlock %d)", node, toolFor(g.Type), g.VMID)
+	return fmt.Sprintf("unlock it on node %s (%s)", node, unlockCommand(g))
 }
 
 // lockedButIntactText tells people how to unlock a guest that has lost nothing.

@@ -84,13 +84,10 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 		// and effect none must not be recorded then.
 		f.protect(ctx)
 		f.addReason("the host reads the protection of a container before it takes the lock of its configuration, "+
-			"and not again: a %s that waits in between is not held back. "+
-			"Look whether one is still waiting on node %s, or restart pvedaemon and pveproxy there, "+
-			"before it is settled", t.Class, t.Node)
+			"and not again: a %s that waits in between is not held back, and one may still be waiting on node %s", t.Class, t.Node)
 	case !t.ByRoot:
-		f.addReason("nothing at the host holds back a request of class %s that had passed the check of its token: "+
-			"look whether one is still waiting on node %s, "+
-			"or restart pvedaemon and pveproxy there, before it is settled", t.Class, t.Node)
+		f.addReason("nothing at the host holds back a request of class %s that had passed the check of its token, "+
+			"and one may still be waiting on node %s", t.Class, t.Node)
 	}
 
 	if _, planned := f.protection.Planned(); planned {
@@ -118,13 +115,11 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 	switch {
 	case f.attempt.ByRoot:
 		f.addReason("the request was sent with a ticket of %s, which can't be made void: "+
-			"one still waiting in the host would wipe whatever disk is at %s then; "+
-			"restart pvedaemon and pveproxy on node %s before it is settled", api.RootUser, f.attempt.Target.Disk, f.attempt.Node)
+			"one still waiting on node %s would wipe whatever disk is at %s then", api.RootUser, f.attempt.Node, f.attempt.Target.Disk)
 		return false
 	case f.attempt.Token.Name == "":
 		f.addReason("the request was sent with a token that others use too, so it can't be made void: "+
-			"a request still waiting in the host can take effect once nothing protects the target; "+
-			"restart pvedaemon and pveproxy on node %s before it is settled", f.attempt.Node)
+			"a request still waiting on node %s can take effect once nothing protects the target", f.attempt.Node)
 		return false
 	case f.attempt.Token.Untouchable != "":
 		f.addReason("the attempt's token can't be made void: %s", f.attempt.Token.Untouchable)

@@ -69,7 +69,7 @@ func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof 
 		if began := u.PStart / ticksPerSecond; u.Node != node || up >= began {
 			return op.Becausef("%s; node %s may not have restarted since "+
 				"(it is up for %d s, and was for %d s when the task began): "+
-				"restart it, or see that no such process of task %s is left, and look again at the %s",
+				"see that no such process of task %s is left, and look again at the %s",
 				what, node, up, began, upid, look), "", nil
 		}
 	}

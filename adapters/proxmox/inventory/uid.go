@@ -166,6 +166,16 @@ func (*Cluster) LacksIdentity(_ context.Context, in op.Intent, seen op.Observed)
 	if !needsIdentity || !seen.Identity().Blank() {
 		return ""
 	}
+
+	// The host refuses qm set while a machine is locked.
+	task, command := "restored", NewIdentity(seen.VMID)
+	switch seen.Lock {
+	case "":
+	case "destroyed": // its disks are gone, and only this lock is left
+		task, command = "destroyed", fmt.Sprintf("qm unlock %d && qm destroy %[1]d", seen.VMID)
+	default:
+		command = fmt.Sprintf("qm unlock %d && %s", seen.VMID, command)
+	}
 	return fmt.Sprintf("qemu %d has no UUID, generation id, MAC address or creation time that a writ can be bound to. "+
-		"If it is being restored, wait for that to end. Otherwise run as root on node %s: %s", seen.VMID, seen.Node, NewIdentity(seen.VMID))
+		"If it is being %s, wait for that to end. Otherwise run as root on node %s: %s", seen.VMID, task, seen.Node, command)
 }

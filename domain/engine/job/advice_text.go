@@ -36,11 +36,14 @@ var explanations = map[Cause]Advice{
 	CauseLateCall: {
 		Why:  "the call got no answer",
 		Ends: EndsByPeople, Outlook: "This needs a person: the call may still be waiting on NODE, and writ can't block it.",
-		Next: "Run `systemctl restart pvedaemon pveproxy` on NODE, check the target, and settle the operation.",
+		// This is the only place that advises the restart, so no answer has the command without the warning.
+		Next: "Restarting pvedaemon aborts every task on NODE, and a guest whose restore is aborted loses its disks. " +
+			"So wait until NODE has no running task. " +
+			"Then run `systemctl restart pvedaemon pveproxy` there, check the target, and settle the operation.",
 	},
 	CauseWorkerDied: {
 		Why:  "the task died",
-		Ends: EndsByPeople, Outlook: "This can only end by itself if NODE restarts. A leftover process may still be at work.",
+		Ends: EndsByPeople, Outlook: "This needs a person: a leftover process may still be at work on NODE.",
 		Next: "Wait until `ps axf` on NODE shows no process of the task, and settle the operation.",
 	},
 	CauseNoHistory: {
@@ -61,7 +64,7 @@ var explanations = map[Cause]Advice{
 	CauseBeganLate: {
 		Why:  "the task began so late that it may have hit another target",
 		Ends: EndsByPeople, Outlook: "This needs a person: the target's name or number may have been reused by then.",
-		Next: "Read in the task's log on NODE what it hit, and restore that if it was the wrong target. Then settle the operation.",
+		Next: "Read in the task's log on NODE what it hit, and settle the operation. If it was the wrong target, restore that through writ.",
 	},
 	CauseRecord: {
 		Why:  "writ couldn't record its last step",
@@ -99,7 +102,7 @@ func (s *situation) explain() Advice {
 		a.Why += " (" + s.Leader + ")"
 		a.Next = "Ask the leader."
 	case s.Cause == CauseNoHost && s.op.State == op.StateStarted:
-		a.Next = "Bring the host back."
+		a.Next = fmt.Sprintf("Bring the host back. If it is lost for good, run `writ void %.8s --reason TEXT`.", string(s.op.Nonce))
 	case s.Cause == CauseWorkerDied && (s.op.Started.Class == op.GuestDestroy || s.op.Started.Class == op.VolumeDelete):
 		a.Next = "Wait until `pgrep -a 'lvremove|zfs|rbd'` on NODE shows no removal, and settle the operation."
 	case s.Cause == CauseNoHistory && !s.hasTask:
@@ -116,6 +119,11 @@ func (s *situation) explain() Advice {
 			"That leaves the present target alone."
 	case s.Cause == CauseUnclear && !s.hasTask:
 		a.Why = "the call started no task"
+	}
+
+	// The lock is evidence, so it stays until the answer is on record.
+	if a.Ends == EndsByPeople && s.Finding.Unlock != "" {
+		a.Next += " Afterwards, unless a task is running for the guest, remove its leftover lock: run `" + s.Finding.Unlock + "` on NODE."
 	}
 
 	for _, sentence := range []*string{&a.Why, &a.Outlook, &a.Next} {

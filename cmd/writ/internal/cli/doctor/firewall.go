@@ -150,8 +150,8 @@ If the firewall is off, also add this. It closes no other port of the nodes, but
   policy_in: ACCEPT
 
 With that policy, the gateway stays open to all addresses until you add a DROP for its port, too.
-On a node with the option nftables, the local network is accepted before any rule. There, add this to /etc/default/pveproxy,
-and restart pveproxy. SPICE consoles obey it, too:
+On a node with the option nftables, the local network is accepted before any rule. There, add this to /etc/default/pveproxy.
+Restarting pveproxy aborts consoles and uploads, so wait for running tasks, and then restart it. SPICE consoles obey these lines, too:
 
   ALLOW_FROM="%[2]s"
   POLICY="deny"

@@ -26,7 +26,8 @@ func (a *app) sayDependents(ctx context.Context, c *config.Config, host *proxmox
 		a.Say("Warning: can't read all of the firewall: %v\nLook for a rule that drops port %d, below one for the IP set %s, and turn it off.\n",
 			err, firewall.APIPort, firewall.Direct)
 	}
-	a.Say("If you added ALLOW_FROM and POLICY to /etc/default/pveproxy for writ, remove them on each node, and restart pveproxy.\n")
+	a.Say("If you added ALLOW_FROM and POLICY to /etc/default/pveproxy for writ, remove them on each node.\n" +
+		"Restarting pveproxy aborts consoles and uploads, so wait for running tasks, and then restart it.\n")
 	if err := a.sayCallers(ctx, c); err != nil {
 		a.Say("Warning: can't list the gateway's users: %v\nGive each tool the host's address, and its token's real secret.\n", err)
 	}
