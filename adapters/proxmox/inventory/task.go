@@ -34,7 +34,7 @@ func (cl *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 	base := "/nodes/" + u.Node + "/tasks/" + url.PathEscape(upid)
 	r, err := cl.Get(ctx, cl.At(u.Node), base+"/status")
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest && e.ParamError("upid") == "no such task" {
-		return host.Task{Phase: host.TaskForgotten, Began: u.StartTime()}, nil
+		return cl.taskWithoutLog(ctx, u)
 	}
 	if err != nil {
 		return host.Task{}, err
@@ -65,6 +65,29 @@ func (cl *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 		ExitStatus: api.ClipTo(*status.ExitStatus, 4*tailLineMax),
 		Log:        cl.logTail(ctx, u, base, strings.HasPrefix(*status.ExitStatus, "WARNINGS: ")),
 	}, nil
+}
+
+// taskWithoutLog looks for a task in its node's list. The host answers "no such task" as soon as the log file is missing, even while
+// the task is running.
+func (cl *Cluster) taskWithoutLog(ctx context.Context, u api.UPID) (host.Task, error) {
+	start := fmt.Sprint(u.Start)
+	rows, err := cl.ListTasks(ctx, u.Node, url.Values{"limit": {fmt.Sprint(PageRows)}, "source": {"all"}, "since": {start}, "until": {start}})
+	if err != nil {
+		return host.Task{}, err
+	}
+
+	t := host.Task{Phase: host.TaskForgotten, Began: u.StartTime()}
+	for _, row := range rows {
+		switch {
+		case row.UPID != u.String():
+		case row.End == nil:
+			t.Phase = host.TaskActive
+		case host.Succeeded(row.Status):
+			// No other status counts. A task that ends without its log is listed like a killed one, even if it has succeeded.
+			return host.Task{Phase: host.TaskEnded, Began: t.Began, ExitStatus: row.Status, Log: []string{unreadLog + "it is missing)"}}, nil
+		}
+	}
+	return t, nil
 }
 
 // TaskLog returns the log of a task, without its exit status.

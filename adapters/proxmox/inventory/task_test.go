@@ -102,6 +102,7 @@ func TestTask(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := proxmoxtest.NewRawHost(t)
+			r.On("GET /nodes/pve1/tasks?limit=500&since=1795416320&source=all&until=1795416320", proxmoxtest.Data("[]"))
 			if c.status != nil {
 				r.On(taskPath(c.upid)+"/status", c.status)
 			}
