@@ -164,7 +164,29 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryIt
 	if err != nil {
 		return ops.RecoveryItem{}, err
 	}
+	return c.findInQueue(ctx, r, given)
+}
 
+// FindFenced is like FindInFlight, for an operation that has ended, but whose guest is still protected.
+func (c *Client) FindFenced(ctx context.Context, given string) (ops.FencedGuest, bool) {
+	r, err := c.Recovery(ctx)
+	if err != nil {
+		return ops.FencedGuest{}, false
+	}
+
+	r.Ops = nil
+	for _, g := range r.Fenced {
+		r.Ops = append(r.Ops, ops.RecoveryItem{Nonce: g.Nonce, Class: g.Class, Target: g.Target, Name: g.Name})
+	}
+
+	it, err := c.findInQueue(ctx, r, given)
+	if err != nil {
+		return ops.FencedGuest{}, false
+	}
+	return r.Fenced[slices.IndexFunc(r.Fenced, func(g ops.FencedGuest) bool { return g.Nonce == it.Nonce })], true
+}
+
+func (c *Client) findInQueue(ctx context.Context, r ops.Recovery, given string) (ops.RecoveryItem, error) {
 	if !IsID(given) {
 		return inFlightOnGuest(r.Ops, strings.TrimSpace(given))
 	}

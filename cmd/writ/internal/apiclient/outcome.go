@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 )
 
@@ -119,6 +120,8 @@ type OpOutcome struct {
 
 	Misdirected bool `json:"-"` // Proxmox VE has answered in place of the service
 	OfRequest   bool `json:"-"` // the reader knows it by the request's id, so the text leaves the nonce out
+
+	Advice *job.Advice `json:"-"` // about an unknown outcome; nil if it can't be read
 }
 
 // Text prints the outcome for people.
@@ -133,6 +136,10 @@ func (o OpOutcome) Text(w io.Writer) {
 		}
 		if onTerminal { // people need only one id, but scripts may read this one
 			answer.OpID = ""
+		}
+		if o.Code == console.ExitIndeterminate {
+			o.unknownText(w, answer)
+			return
 		}
 		answerText(w, &answer)
 	case o.Problem != nil:
@@ -156,6 +163,19 @@ func (o OpOutcome) Text(w io.Writer) {
 	default:
 		fmt.Fprintf(w, "undecided: %s\nSubmit the same writ again; it takes effect at most once.\n", o.Error)
 	}
+}
+
+// unknownText prints an unknown outcome. Its evidence is long, so it follows the cause, and the last line leads to the advice.
+func (o OpOutcome) unknownText(w io.Writer, a ops.Answer) {
+	evidence := a.Detail
+	a.Detail = "writ can't tell whether it has taken effect"
+	if o.Advice != nil {
+		a.Detail = o.Advice.Why
+	}
+
+	answerText(w, &a)
+	fmt.Fprintf(w, "  %-9s %s\n", "known", console.Plain(evidence))
+	fmt.Fprintf(w, "To see what to do: writ recovery show %s\n", BareID(o.Answer.NonceShort))
 }
 
 func answerText(w io.Writer, a *ops.Answer) {

@@ -141,7 +141,7 @@ func opOf(r *requests.OpRequest) apiclient.OpOutcome {
 	case r.Op != nil && r.Op.Problem != nil:
 		return apiclient.OpOutcome{Problem: r.Op.Problem, Code: apiclient.ExitCodeOfProblem(r.Op.Problem)}
 	case r.Op != nil && r.Op.Answer != nil:
-		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(r.Op.Answer)}
+		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(r.Op.Answer), Advice: r.OrderStatus().Advice}
 	case r.NeverRuns():
 		return apiclient.OpOutcome{Code: console.ExitRefused}
 	}

@@ -117,7 +117,13 @@ func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string
 		return err
 	}
 
-	text, code := appliedVerdict(answer)
+	var effect op.Effect
+	if answer.Spent && answer.State == op.StateFailed.String() {
+		order, _ := c.API().Order(ctx, id, "") // after an error, the verdict only lacks the effect
+		effect = order.Effect
+	}
+
+	text, code := appliedVerdict(answer, effect)
 	if code == console.ExitRefused && writ == nil && answer.WasRestored() {
 		if order, _ := c.API().Order(ctx, id, ""); order.Class == "" { // the ledger has never seen its document
 			text += ". But " + apiclient.RestoreNote
@@ -130,7 +136,7 @@ func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string
 	return console.ExitWith(code)
 }
 
-func appliedVerdict(a ops.Applied) (text string, exitCode int) {
+func appliedVerdict(a ops.Applied, effect op.Effect) (text string, exitCode int) {
 	id, since := apiclient.BareID(a.NonceShort), console.ExactTime(a.Since)
 	switch {
 	case a.Applied:
@@ -142,11 +148,29 @@ func appliedVerdict(a ops.Applied) (text string, exitCode int) {
 	case a.State == op.StateVoided.String():
 		return fmt.Sprintf("not applied: %s ended at %s, and can't run. See writ status %[1]s", id, since), console.ExitRefused
 	case a.Spent:
-		return fmt.Sprintf("failed: %s may have had an effect, and can't run again. See writ ops show %[1]s", id), console.ExitHostFailed
+		return fmt.Sprintf("failed: %s %s, and can't run again. See writ ops show %[1]s", id, effectText(effect)), console.ExitHostFailed
 	case a.State == op.StateFailed.String():
 		return fmt.Sprintf("not applied: %s failed without effect at %s. See writ status %[1]s", id, since), console.ExitRefused
 	}
 	return fmt.Sprintf("not known yet: %s has begun, and has no end on record. See writ status %[1]s", id), console.ExitInFlight
+}
+
+func effectText(effect op.Effect) string {
+	switch effect { //nolint:exhaustive // a failure that spends its nonce has one of these
+	case op.EffectPartial:
+		return "had a partial effect"
+	case op.EffectUnknown:
+		return "has an unknown effect"
+	}
+	return "may have had an effect"
+}
+
+// unclearEffect qualifies a failure that may have changed its target.
+func unclearEffect(effect op.Effect) string {
+	if effect != op.EffectUnknown && effect != op.EffectPartial {
+		return ""
+	}
+	return ", effect " + string(effect)
 }
 
 func appliedText(w io.Writer, list ops.AppliedList) {
@@ -172,7 +196,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		if n.Corrupt != "" {
 			state = "corrupt"
 		} else if n.Status != nil {
-			state = n.Status.Word() + apiclient.DoubtText(n.Status)
+			state = n.Status.Word() + unclearEffect(n.Status.Effect) + apiclient.DoubtText(n.Status)
 		}
 
 		class, target := "-", "-" // of a writ that was voided before the service saw it

@@ -29,6 +29,9 @@ answers can settle it. The evidence comes last. Give the eight digits that lists
 		RunE: f.WithClient(func(ctx context.Context, c *apiclient.Client, args []string) error {
 			it, err := c.FindInFlight(ctx, args[0])
 			if err != nil {
+				if fenced, found := c.FindFenced(ctx, args[0]); found {
+					return a.Show(fenced, func(w io.Writer) { fencedText(w, fenced) })
+				}
 				return err
 			}
 
@@ -81,6 +84,23 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, settlers string, now tim
 		label = ""
 	}
 	_ = t.Flush()
+}
+
+// fencedText explains an op of which only the fence is left.
+func fencedText(w io.Writer, g ops.FencedGuest) {
+	outlook := "This ends by itself. You don't need to do anything."
+	if g.LeftToPeople {
+		outlook = "This needs a person: writ won't remove the protection."
+	}
+
+	for _, line := range []string{
+		fmt.Sprintf("Op %s: %s of %s", op.Nonce(g.Nonce).Short(), g.Class, apiclient.TargetText(g.Target, g.Name)),
+		fmt.Sprintf("Why: attempt %d has ended without an effect, and its guest is still protected against a late call.", g.Attempt),
+		outlook,
+		"The protection: " + console.Plain(g.Detail),
+	} {
+		console.Paragraph(console.SafeWriter{W: w}, console.OneLine(line))
+	}
 }
 
 // adviceText prints the service's advice, and the answers that people have signed so far.

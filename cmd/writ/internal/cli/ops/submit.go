@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
 type submitFlags struct {
@@ -34,7 +35,8 @@ func newSubmitCmd(a *app) *cobra.Command {
 		Use:   "submit FILE.writ | --class CLASS --qemu VMID|--lxc VMID",
 		Short: "Submit a writ, or run an op that needs no signature",
 		Long: `Submits a writ file. Submitting it again is safe: it takes effect at most once. With --retry it is
-sent again while the service can't be reached or asks to wait.
+sent again while the service can't be reached, asks to wait, or is finding out by itself what
+became of a lost call.
 
 With --class it runs a benign operation, which destroys nothing and needs no writ if the policy
 allows it for the caller's token. Sent twice it runs twice, so it is never retried.
@@ -44,7 +46,7 @@ Exit codes:
   1  it could not be submitted, or the service failed
   2  the command line is wrong
   3  it was still running when --wait was over
-  4  indeterminate: it may have taken effect; people must check (writ recovery ls)
+  4  indeterminate: it may have taken effect; writ recovery show ID says what to do
   5  refused: the gate's reason is shown, or the writ is malformed, or its nonce is spent
   6  the target differs from what the writ expects; nothing was done
   7  the host refused, or its task failed; the effect is shown
@@ -220,7 +222,23 @@ func submit(ctx context.Context, c *apiclient.Client, d submission, wait time.Du
 	default:
 		out.Answer, out.Code = answer, apiclient.ExitCodeOfAnswer(answer)
 	}
+
+	if out.Code == console.ExitIndeterminate {
+		order, _ := c.API().Order(ctx, answer.OpID, "") // a token may lack the scope read
+		out.Advice = order.Advice
+	}
 	return out
+}
+
+// mayEndByRetry reports whether submitting the writ again may bring another answer without people.
+func mayEndByRetry(last apiclient.OpOutcome, now time.Time) bool {
+	switch {
+	case last.Code != console.ExitIndeterminate:
+		return last.Code == console.ExitTryAgain
+	case last.Advice != nil:
+		return last.Advice.EndsAlone()
+	}
+	return now.Sub(last.Answer.Since) < recoveryqueue.UsualRecovery
 }
 
 // submitAgain retries while that may help.
@@ -230,7 +248,7 @@ func (a *app) submitAgain(
 	trying, cancel := context.WithTimeout(ctx, f.retry)
 	defer cancel()
 	pause := 250 * time.Millisecond
-	for tries := 1; last.Code == console.ExitTryAgain; tries++ {
+	for tries := 1; mayEndByRetry(last, a.Now()); tries++ {
 		if (clock.System{}).Wait(trying, max(pause, last.Again)) != nil {
 			break
 		}
