@@ -11,7 +11,7 @@ import { capital, fullStop, orderText, plain, statusWord } from './words.js';
  * @typedef {{class?: string, target?: object, name?: string}} Order
  * @typedef {{nonce?: string, state?: string, attempt: number, since?: string, corrupt?: string}} OpState
  * @typedef {OpState & Order & {waits_for: string, indeterminate: boolean}} Queued
- * @typedef {OpState & {applied: boolean, status?: Order}} Spent
+ * @typedef {OpState & {applied: boolean, status?: Order & {effect?: string}}} Spent
  * @typedef {{class?: string, target?: string}} Claim
  * @typedef {{position: number, at: string, reason?: string, detail?: string, caller?: string, claimed?: Claim, count?: number}} Refusal
  * @typedef {{name: string, purpose: string, state: string, position: number, lag_seconds?: number, percent?: number,
@@ -158,11 +158,13 @@ const queuedRow = op => row({
 /** @param {Spent} op */
 function spentRow(op) {
   const isHarm = op.corrupt || op.state === 'failed';
+  const effect = op.status?.effect;
+  const word = (statusWord(op.status) ?? op.state) + (effect === 'unknown' || effect === 'partial' ? `, effect ${effect}` : '');
   return row({
     key: op.nonce,
     title: opLink(op.nonce, op.status),
     about: [element('code', {}, op.nonce?.slice(0, 8)), op.attempt > 1 && `, after ${op.attempt} attempts`],
-    state: stateText(isHarm ? 'harm' : op.applied ? 'final' : 'quiet', op.corrupt ? 'unreadable' : statusWord(op.status) ?? op.state),
+    state: stateText(isHarm ? 'harm' : op.applied ? 'final' : 'quiet', op.corrupt ? 'unreadable' : word),
     small: op.since && time(op.since),
   });
 }

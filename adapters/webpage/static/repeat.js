@@ -53,7 +53,7 @@ function whyDecline(status, submitter) {
   const isStoppedByTool = outcome === 'declined' && status.standing_order && status.ended_by === submitter;
   if (!guest && (isHalfDone || isStoppedByTool)) {
     const repeat = status.standing_order ? 'the tool’s repeat needs approval, and approvers' : 'the approvers of a new request';
-    return { title: 'It can be ordered again', more: `If you decline, ${repeat} see your objection.` };
+    return { title: 'You can object to a new order', more: `If you decline, ${repeat} see your objection.` };
   }
   return reachOfNo(status);
 }

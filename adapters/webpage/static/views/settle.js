@@ -13,7 +13,7 @@ import { canonical } from '../order/strict.js';
 import { claimWords } from '../order/words.js';
 import { pause } from '../live.js';
 import { time, instantText } from '../time.js';
-import { fullStop, listText, named, plain, questionText, targetText } from '../words.js';
+import { fullStop, listText, named, orderText, plain, questionText, targetText } from '../words.js';
 
 // What people can say, with the short form for the button.
 const claims = {
@@ -116,7 +116,9 @@ export async function show(place, [nonce, handedOn], context) {
     const offered = held.length > 0 ? held : roles;
     const asksRequester = local || offered.some(r => !r.requester_counts);
     const option = name => element('option', { value: name }, name);
+    const passkeys = passkeysOf(policy, local ? offered.flatMap(r => r.holders) : [me]);
     return element('form', { key: 'claim', onsubmit: event => { event.preventDefault(); claim(new FormData(event.target), offered); } },
+      (local || held.length > 0) && passkeys.lacks !== '' && element('p', { class: 'note look', key: 'no-passkey' }, withoutPasskey(passkeys)),
       element('fieldset', {}, element('legend', {}, 'What did you see?'),
         Object.keys(claims).map(choice)),
       element('label', {}, 'How do you know?',
@@ -128,6 +130,13 @@ export async function show(place, [nonce, handedOn], context) {
         element('span', { class: 'hint' }, 'Their own signature counts only if the role says so')),
       offered.length > 1 && element('label', {}, 'Sign as', element('select', { name: 'role' }, offered.map(r => option(r.name)))),
       element('p', {}, element('button', { class: 'first' }, 'Read what you would sign')), element('p', { role: 'status' }, state.said));
+  }
+
+  // withoutPasskey says why the reader can't sign on this page, and what they can do instead.
+  function withoutPasskey({ lacks, make }, effect) {
+    const command = ['writ recovery settle', nonce.slice(0, 8), effect, '--key FILE'].filter(Boolean).join(' ');
+    return element('span', {}, lacks, ' Run: ', element('code', {}, command),
+      make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]);
   }
 
   // choice offers an answer, or says why it isn't possible.
@@ -178,6 +187,7 @@ export async function show(place, [nonce, handedOn], context) {
     const field = (name, value, wide) => element('div', { class: wide && 'all' }, element('dt', {}, name), element('dd', {}, value));
     return element('article', { class: 'order', key: 'order' },
       element('header', {}, element('small', {}, 'What you sign'), claims[said.effect][1]),
+      element('div', {}, element('h3', {}, 'The operation'), element('p', { class: 'ink' }, named(orderText(item), item))),
       warning && element('div', {}, element('h3', { class: 'lost' }, 'This may be wrong'), element('p', {}, `writ sees that ${warning}.`)),
       element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'),
         element('blockquote', {}, `“${said.reason}”`)),
@@ -215,10 +225,11 @@ export async function show(place, [nonce, handedOn], context) {
     const { said, envelope } = draft, role = roleOf(draft), signers = signersOf(envelope, policy), missing = missingFor(draft);
     const stale = isStale(draft), { refusal } = optionOf(item, said.effect);
     const able = (local ? role?.holders ?? [] : [me]).filter(p => !signers.includes(p));
-    const { keys, lacks } = passkeysOf(policy, able);
+    const passkeys = passkeysOf(policy, able), { keys, lacks } = passkeys;
     const why = stale ? 'This no longer counts: the operation, the policy or a key has changed. Look again, and sign what you see.'
       : refusal ? `This answer isn’t possible: ${refusal}.`
-      : able.length === 0 ? '' : !local && !role?.holders.includes(me) ? `You don’t hold the role ${said.role}.` : lacks;
+      : able.length === 0 ? '' : !local && !role?.holders.includes(me) ? `You don’t hold the role ${said.role}.`
+      : lacks && withoutPasskey(passkeys, said.effect);
     const button = (text, onclick, first) =>
       element('button', { key: text, class: first && 'first', type: 'button', disabled: Boolean(state.busy), onclick }, text);
     return element('section', { class: 'act decide', key: 'decide' },
@@ -232,7 +243,7 @@ export async function show(place, [nonce, handedOn], context) {
       why && element('p', { key: 'why' }, why),
       !stale && !refusal && missing === 0 && button('Settle it now', handIn, true),
       !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect][2]}`, () => vouch(keys), true),
-      element('small', { role: 'status', key: 'said' }, state.busy || state.said || 'Your passkey’s prompt won’t show these details.'));
+      element('small', { role: 'status', key: 'said' }, state.busy || state.said || (!why && 'Your passkey’s prompt won’t show these details.')));
   }
 
   // vouch signs, and has the service keep the signature for the next person. The last one settles it.

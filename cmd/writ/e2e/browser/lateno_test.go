@@ -125,8 +125,11 @@ func TestPageRecordsANoAfterHalfADestroy(t *testing.T) {
 	approvesShop(bob, nonce)
 
 	declinesIn(alice, "request", nonce, "the approvers of a new request see your objection")
-	declinesIn(bob, "op", nonce, "It can be ordered again")
+	declinesIn(bob, "op", nonce, "You can object to a new order")
 	bob.sees("alice said no after it had ended", "bob said no after it had ended")
+
+	bob.goes("#/record")
+	bob.sees("Applied keys", "failed, effect partial")
 }
 
 func TestRecycleBinOffersKeepDuringADestroy(t *testing.T) {

@@ -39,7 +39,9 @@ func startSiteWithTerminal(t *testing.T, people ...string) aTerminal {
 	}
 	s := startSite(t, fmt.Sprintf(`version: 1
 people: {dave: {keys: [{key: %q, format: raw}]}}
-roles: {operator: {holders: [dave], quorum: 1, max_lifetime: 24h, allow: [{classes: [guest-destroy, guest-stop], on: {vmids: [100-199]}}]}}
+roles:
+  operator: {holders: [dave], quorum: 1, max_lifetime: 24h, allow: [{classes: [guest-destroy, guest-stop], on: {vmids: [100-199]}}]}
+  resolver: {holders: [dave], quorum: 1, requester_counts: true, max_lifetime: 1h, resolve: true}
 `, bytes.TrimSpace(ssh.MarshalAuthorizedKey(key.Key().Public))), people...)
 	for vmid, name := range map[int]string{105: "web-3", 106: "cache-2", 107: "db-2"} {
 		s.addVM(vmid, name)

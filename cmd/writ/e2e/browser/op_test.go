@@ -83,7 +83,7 @@ func (p *person) findsItAmongMany() {
 // If a request is lost, the page says that the outcome is unknown, shows the evidence, and links to
 // where people settle it.
 func TestAnOpThatNeedsAPerson(t *testing.T) {
-	s := startSiteWithTerminal(t, "alice")
+	s := startSiteWithTerminal(t, "alice", "dave")
 	alice := s.signsIn("alice")
 	s.losesRequests("*")
 	s.signs(alice.asksWhy(105, "OPS-123"), alice)
@@ -94,9 +94,24 @@ func TestAnOpThatNeedsAPerson(t *testing.T) {
 	alice.clicks("Look, and settle it")
 	alice.sees("Was web-3 destroyed?", "the guest is still there", "This needs a person", "systemctl restart pvedaemon",
 		"Open the tasks of pve1")
-	alice.clicks("The evidence")
+	get[bool](alice, `(document.querySelector('main summary').click(), true)`) // the form also has the words "the evidence"
 	alice.sees("No task was found")
 	alice.looks("unknown")
+
+	// Dave has no passkey, and learns that before he fills in the form.
+	dave := s.signsIn("dave")
+	dave.clicks("Was web-3 destroyed?")
+	dave.sees("What did you see?", "You have no passkey yet", "writ recovery settle ", "Make a passkey")
+	dave.looks("form-without-passkey")
+	dave.clicks("No one can tell any more")
+	dave.fills("How do you know?", "INC-7")
+	dave.clicks("Read what you would sign")
+	dave.sees("What you sign", "unknown --key FILE", "Make a passkey")
+	dave.seesNo("Your passkey’s prompt")
+	dave.looks("settle-without-passkey")
+	if signed := get[string](dave, `document.querySelector('.order').innerText`); !strings.Contains(signed, "web-3") {
+		t.Errorf("the box to sign doesn't name the target: %s", signed)
+	}
 }
 
 // The record says whether all is well, and how to check that.
