@@ -6,18 +6,14 @@
 // its checkpoint, so the projection continues from there.
 //
 // Every block has a checksum, so damage causes errors. Deleting the folder always helps, and costs
-// the time of a rebuild. After a failed write, every call returns an error until the store is opened
-// again.
+// the time of a rebuild. After a failed write, every call returns an error until [Store.Reopen].
 package pebbleviews
 
 import (
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"log/slog"
 	"regexp"
-	"strings"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -57,14 +53,16 @@ func (o Options) withDefaults() Options {
 
 // A store implements [Store].
 type store struct {
-	dir string
-	db  *pebble.DB
-	fs  *failstop.FS
+	dir     string
+	options Options
 
 	// Close waits for calls, because a closed db must not be called.
 	calls  sync.WaitGroup
-	mu     sync.Mutex // guards closed and calls.Add
+	mu     sync.Mutex // guards what follows, and calls.Add
 	closed bool
+	// These only change while the store is closed. So a call reads them without the lock, and uses one database from start to end.
+	db *pebble.DB
+	fs *failstop.FS
 }
 
 // begin registers a call into db, which ends with calls.Done. Calls may be nested, for instance a commit
@@ -79,13 +77,6 @@ func (s *store) begin() error {
 	return nil
 }
 
-// Files in the folder.
-const (
-	markerFile = "writ-views"
-	markerText = "writ views\nformat 1\n"
-	databaseIn = "db"
-)
-
 // ErrClosed is returned by all calls after Close.
 var ErrClosed = errors.New("view store closed")
 
@@ -93,16 +84,25 @@ var ErrClosed = errors.New("view store closed")
 // content, another format, or damage, and one that is open in another process. It doesn't change
 // rejected folders.
 func Open(dir string, o Options) (*Store, error) {
-	o = o.withDefaults()
+	s := &store{dir: dir, options: o.withDefaults(), closed: true}
+	if err := s.open(); err != nil {
+		return nil, err
+	}
+	return &Store{s}, nil
+}
+
+// open opens the database of a closed store.
+func (s *store) open() error {
+	dir, o := s.dir, s.options
 	if err := prepare(o.FS, dir); err != nil {
-		return nil, fmt.Errorf("open views %s: %w", dir, err)
+		return fmt.Errorf("open views %s: %w", dir, err)
 	}
 
 	in := o.FS.PathJoin(dir, databaseIn)
 	h := failstop.New(o.FS, in)
 	h.OnHalt = func(why error) { o.Logger.Error("views stopped", "err", why) }
 	if err := h.ReleaseRemovals(); err != nil { // none is held yet, and none will be
-		return nil, err
+		return err
 	}
 
 	var db *pebble.DB
@@ -112,16 +112,19 @@ func Open(dir string, o Options) (*Store, error) {
 	})
 	switch {
 	case err == nil:
-		return &Store{&store{dir: dir, db: db, fs: h}}, nil
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.db, s.fs, s.closed = db, h, false
+		return nil
 	case h.LockError() != nil:
-		return nil, fmt.Errorf("open views %s: another process holds the folder: stop that one, or use another folder (%v)", dir, err)
+		return fmt.Errorf("open views %s: another process holds the folder: stop that one, or use another folder (%v)", dir, err)
 	case h.Reason() != nil:
-		return nil, errors.Join(fmt.Errorf("open views %s: the disk refused a write: %v", dir, err), h.Unlock())
+		return errors.Join(fmt.Errorf("open views %s: the disk refused a write: %v", dir, err), h.Unlock())
 	}
 
 	// Not %w, to hide pebble's error types.
 	err = fmt.Errorf("open views %s: %v: delete the folder, the views are built again from the ledger", dir, err)
-	return nil, errors.Join(err, h.Unlock())
+	return errors.Join(err, h.Unlock())
 }
 
 // unlessHalted calls pebble. After a panic pebble may hold its own locks for ever, so nothing may call it again.
@@ -134,82 +137,6 @@ func unlessHalted(h *failstop.FS, call func() error) error {
 		}()
 		return call()
 	})
-}
-
-// prepare creates the marker file, or checks it.
-func prepare(disk vfs.FS, dir string) error {
-	names, err := disk.List(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-
-	marker, next := disk.PathJoin(dir, markerFile), disk.PathJoin(dir, markerFile+".next")
-	text, err := readFile(disk, marker)
-	switch {
-	case err == nil && text == markerText:
-		return nil
-	case err == nil && strings.HasPrefix(text, "writ views\n"):
-		return fmt.Errorf("it has another format than this program's: delete the folder, the views are built again from the ledger")
-	case err == nil:
-		return fmt.Errorf("%s in it is not a marker of writ's views: use another folder", markerFile)
-	case !errors.Is(err, fs.ErrNotExist):
-		return err
-	}
-
-	for _, name := range names {
-		// A crash during prepare can leave this file.
-		if name != markerFile+".next" {
-			return fmt.Errorf("it holds %q and is not a folder of views: use another one, or an empty one", name)
-		}
-	}
-
-	if err := makeFolder(disk, dir); err != nil {
-		return err
-	}
-	f, err := disk.Create(next, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write([]byte(markerText)); err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-
-	if err := disk.Rename(next, marker); err != nil {
-		return err
-	}
-	// Otherwise a crash could leave a database without marker, which Open rejects.
-	return failstop.SyncDir(disk, dir)
-}
-
-// makeFolder durably creates a folder and its parents.
-func makeFolder(disk vfs.FS, dir string) error {
-	_, err := disk.Stat(dir)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	above := disk.PathDir(dir)
-	if above != dir {
-		if err := makeFolder(disk, above); err != nil {
-			return err
-		}
-	}
-	if err := disk.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return failstop.SyncDir(disk, above)
-}
-
-func readFile(disk vfs.FS, name string) (string, error) {
-	f, err := disk.Open(name)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, 4096))
-	return string(b), err
 }
 
 func pebbleOptions(o Options, h *failstop.FS) *pebble.Options {
@@ -271,6 +198,22 @@ func (s *store) Close() error {
 	// A halted database can't be closed. This process can't change the folder any more, so
 	// another one may open it.
 	return errors.Join(fmt.Errorf("close views %s: %w", s.dir, err), s.fs.Unlock())
+}
+
+func (s *store) Reopen() error {
+	// Close waits for the readers of the old database, whose files the new one deletes. Its error only repeats the halt.
+	_ = s.Close()
+	return s.open()
+}
+
+func (s *store) Halted() <-chan struct{} { return s.newestFS().Halted() }
+
+func (s *store) HaltReason() error { return s.newestFS().Reason() }
+
+func (s *store) newestFS() *failstop.FS {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.fs
 }
 
 var viewName = regexp.MustCompile(`^[a-z0-9-]+$`)

@@ -7,18 +7,34 @@ import (
 	"github.com/writ-pve/writ/projections"
 )
 
-// A Store is an open folder of views. All methods may be called concurrently.
+// A Store is an open folder of views. All methods but Reopen may be called concurrently.
 type Store struct{ impl storeMethods }
 
 // storeMethods hides pebble's types. If a Store named them, even in a private field or method, Go would compile
 // hundreds of pebble's generic functions again in every package that can reach it.
 type storeMethods interface {
 	Close() error
+	Halted() <-chan struct{}
+	HaltReason() error
+	Reopen() error
 	View(name string) (*View, error)
 }
 
 // Close waits for running calls, makes all commits durable and releases the folder.
 func (s *Store) Close() error { return s.impl.Close() }
+
+// Halted is closed after a failed write. From then on every call fails. After Reopen, it returns a new channel.
+func (s *Store) Halted() <-chan struct{} { return s.impl.Halted() }
+
+// HaltReason returns why the store has halted, or nil.
+func (s *Store) HaltReason() error { return s.impl.HaltReason() }
+
+// Reopen waits for running calls, and opens the folder again. Existing views then work again. After an error the store is closed,
+// and Reopen may be repeated. Don't call it concurrently with Close or itself.
+//
+// After a halt, the newest commits are lost, as in a crash. So every [projections.Runner] must have ended before the call: it would
+// commit its next checkpoint on top of the gap. A halted database also keeps its memory and its open files until the process ends.
+func (s *Store) Reopen() error { return s.impl.Reopen() }
 
 // View returns the view with a name of 1 to 64 characters: a-z, 0-9 and hyphen.
 func (s *Store) View(name string) (*View, error) { return s.impl.View(name) }

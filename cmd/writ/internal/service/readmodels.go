@@ -19,22 +19,7 @@ import (
 
 // DeleteViews deletes the read models, which may be ahead of this copy of the ledger. It fails if
 // the folder contains anything else.
-func DeleteViews(dir string) error {
-	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	views, err := pebbleviews.Open(dir, pebbleviews.Options{Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return err
-	}
-	if err := views.Close(); err != nil {
-		return err
-	}
-	if err := os.RemoveAll(dir); err != nil {
-		return files.Error("delete", dir, err)
-	}
-	return nil
-}
+func DeleteViews(dir string) error { return pebbleviews.Delete(dir, pebbleviews.Options{}) }
 
 // openView returns a view. Version b937523 could keep two copies of it, and a note of which one was in
 // use. That version uses the first copy if the note is missing, so the note is deleted first.
