@@ -311,7 +311,14 @@ func (p *progress) change(f func()) {
 	p.changed = make(chan struct{})
 }
 
-func (p *progress) begin() { p.change(func() { p.ended, p.lag.Err = false, nil }) }
+// begin forgets how far an earlier Run has come, because the view's store may have lost commits since.
+func (p *progress) begin() {
+	p.change(func() {
+		p.ended = false
+		p.isBuilt = false
+		p.lag = Lag{RecordedAt: p.lag.RecordedAt}
+	})
+}
 
 // opened reports what the view already holds.
 func (p *progress) opened(c checkpoint, b build) {
