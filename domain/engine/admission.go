@@ -7,18 +7,20 @@ import (
 	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/internal/diskspace"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // admit decides whether a job may claim its op now.
 func (e *Engine) admit(ctx context.Context, l *liveJob) job.Reserved {
-	if why := e.reasonNotToClaim(); why.Exists() {
+	class := l.job.Intent().Class
+	if why := e.reasonNotToClaim(class); why.Exists() {
 		return job.Reserved{Closed: why.String()}
 	}
 
 	t, why := e.elector.AwaitTermOrObstacle(ctx)
 	// Launching may have been suspended during that wait.
-	if suspended := e.reasonNotToClaim(); suspended.Exists() {
+	if suspended := e.reasonNotToClaim(class); suspended.Exists() {
 		why = suspended
 	}
 	if why.Exists() {
@@ -33,14 +35,14 @@ func (e *Engine) admit(ctx context.Context, l *liveJob) job.Reserved {
 	return job.Reserved{OK: queued, Epoch: t.Epoch()}
 }
 
-// reasonNotToClaim returns why this instance takes no claims now; empty if it does.
-func (e *Engine) reasonNotToClaim() op.Obstacle {
+// reasonNotToClaim returns why this instance takes no claims of a class now; empty if it does.
+func (e *Engine) reasonNotToClaim(class op.Class) op.Obstacle {
 	if err := e.suspension.Suspended(); err != nil {
 		return op.Because("launching is stopped: " + err.Error())
 	}
 
 	if room := e.cfg.RollbackDetection.CheckSpace; room != nil {
-		if err := room(); err != nil {
+		if err := diskspace.ForClass(class, room()); err != nil {
 			// Running ops can still end on record: they may use the reserve.
 			return op.Becausef("the ledger is short of room: %v", err)
 		}
