@@ -30,7 +30,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 		return Request{}, refused(reasonMalformed, "batch", "%d bytes, at most %d are allowed", len(s.Batch), maxBatchBytes)
 	}
 
-	epoch, err := d.acceptingEpoch()
+	epoch, err := d.acceptingEpochFor(leastDemanding)
 	if err != nil {
 		return Request{}, err
 	}
@@ -41,7 +41,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	}
 
 	h, err := d.update(ctx, n, func(h History) (Event, error) {
-		now, err := d.acceptingEpoch()
+		now, err := d.acceptingEpochFor(h.Order.Class)
 		if err != nil {
 			return nil, err
 		}

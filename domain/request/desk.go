@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/internal/diskspace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request/internal/batch"
@@ -228,7 +229,13 @@ func (d *Desk) leaderEpoch() (uint64, error) {
 }
 
 // acceptingEpoch is leaderEpoch for calls that can start an op. They also need launching not to be stopped, and room in the ledger.
-func (d *Desk) acceptingEpoch() (uint64, error) {
+func (d *Desk) acceptingEpoch() (uint64, error) { return d.acceptingEpochFor("") }
+
+// leastDemanding stands in for a request's class until the request is loaded. No class needs less room in the ledger.
+const leastDemanding = op.BackupDelete
+
+// acceptingEpochFor is acceptingEpoch for an op of a known class, which may need less room.
+func (d *Desk) acceptingEpochFor(class op.Class) (uint64, error) {
 	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return 0, err
@@ -237,7 +244,7 @@ func (d *Desk) acceptingEpoch() (uint64, error) {
 		why := fmt.Sprintf("launching is stopped, and so are requests: %v; nothing was done", s.Suspended)
 		return 0, &UnavailableError{Why: why, Halted: s.IsHalted()}
 	}
-	if err := d.cfg.CheckSpace(); err != nil {
+	if err := diskspace.ForClass(class, d.cfg.CheckSpace()); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
 	}
 	return epoch, nil

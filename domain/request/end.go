@@ -310,7 +310,7 @@ func (d *Desk) voidRefused(ctx context.Context, n op.Nonce, approved string, a j
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be
 // delivered again. The gate decides again, and the nonce prevents a second run.
 func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
-	epoch, err := d.acceptingEpoch()
+	epoch, err := d.acceptingEpochFor(leastDemanding) // the engine checks the room for its class
 	if err != nil {
 		return err
 	}

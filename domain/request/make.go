@@ -28,7 +28,7 @@ const (
 // Make reads the target from the host, and records the document that orders the op, for people to sign. After an
 // *UnavailableError that says so, the request may be recorded.
 func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) {
-	epoch, err := d.acceptingEpoch()
+	epoch, err := d.acceptingEpochFor(spec.Intent.Class)
 	if err != nil {
 		return Request{}, err
 	}
@@ -227,7 +227,7 @@ func (d *Desk) reviewObstacles(ctx context.Context, r *draftRequest) error {
 // confirmedHeader returns the header of a request's first event. It confirms the epoch, and also the time if the guest will wait.
 func (d *Desk) confirmedHeader(ctx context.Context, epoch uint64, spec Spec, doc signedop.Document) (Header, error) {
 	// Reading the host took time.
-	if now, err := d.acceptingEpoch(); err != nil || now != epoch {
+	if now, err := d.acceptingEpochFor(doc.Class); err != nil || now != epoch {
 		return Header{}, unavailable("another instance leads by now, or launching is stopped; nothing was asked for")
 	}
 

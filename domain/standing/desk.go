@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/internal/diskspace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
@@ -73,7 +74,10 @@ func unavailable(format string, args ...any) *UnavailableError {
 }
 
 // checkAccepting returns the epoch in which this instance leads, or why it accepts nothing now.
-func (d *Desk) checkAccepting() (uint64, error) {
+func (d *Desk) checkAccepting() (uint64, error) { return d.checkAcceptingFor("") }
+
+// checkAcceptingFor is checkAccepting for an op of a known class, which may need less room in the ledger.
+func (d *Desk) checkAcceptingFor(class op.Class) (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	switch {
 	case !s.Leads:
@@ -81,7 +85,7 @@ func (d *Desk) checkAccepting() (uint64, error) {
 	case s.Suspended != nil:
 		return 0, &UnavailableError{Why: fmt.Sprintf("launching is stopped: %v; nothing was done", s.Suspended), Halted: s.IsHalted()}
 	}
-	if err := d.cfg.CheckSpace(); err != nil {
+	if err := diskspace.ForClass(class, d.cfg.CheckSpace()); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
 	}
 	return s.Epoch, nil

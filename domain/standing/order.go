@@ -22,7 +22,7 @@ import (
 // Order counts an op under a standing order of the client that covers it, and submits it. Called again
 // with the same nonce, it returns the op's state, or submits the document that was counted.
 func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
-	epoch, err := d.checkAccepting()
+	epoch, err := d.checkAcceptingFor(a.Intent.Class)
 	if err != nil {
 		return job.Answer{}, err
 	}
