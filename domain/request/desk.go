@@ -107,6 +107,9 @@ type Config struct {
 	Random func() op.Claim
 	// CheckSpace returns why nothing more should be recorded, or nil.
 	CheckSpace func() error
+	// CheckLists returns why the views have stopped, or nil. People then get no notices about the recycle bin, and can't list it. So
+	// that time counts as an outage. Optional.
+	CheckLists func() error
 
 	// These limit the open requests plus those of the last hour, so that a caller can't fill the disk by making and
 	// withdrawing requests.
