@@ -13,8 +13,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// The pauses of a guest that is held grow to a day. They end early when the host, a node or a storage comes back, when the guest's
-// lock goes, and before its order expires.
+// The pauses of a guest that is held grow to a day. They end early when the host, a node or a storage comes back, when writ starts
+// ops again, when the guest's lock goes, and before its order expires.
 
 const (
 	// lastChance is how long before its order expires a guest is tried a last time.
@@ -28,20 +28,22 @@ const (
 type availability struct {
 	at       time.Time
 	failed   bool     // the host didn't answer
+	halted   bool     // writ itself started no ops, such as on a full disk
 	offline  []string // nodes
 	storages []string // that the cluster lists as active
 	// asked has the answers of the storages that may hold a guest. The cluster's list misses outages of less than five minutes.
 	asked map[lane]bool
 }
 
-// hasImprovedSince reports whether the host, a node or a storage has come back.
+// hasImprovedSince reports whether writ itself, the host, a node or a storage has come back.
 func (a availability) hasImprovedSince(earlier availability) bool {
 	nodeIsBack := slices.ContainsFunc(earlier.offline, func(node string) bool { return !slices.Contains(a.offline, node) })
 	storageIsBack := slices.ContainsFunc(a.storages, func(name string) bool { return !slices.Contains(earlier.storages, name) })
 	for at, wasActive := range earlier.asked {
 		storageIsBack = storageIsBack || (!wasActive && a.asked[at])
 	}
-	return !a.failed && !earlier.at.IsZero() && (earlier.failed || nodeIsBack || storageIsBack)
+	writIsBack := earlier.halted && !a.halted
+	return !a.failed && !earlier.at.IsZero() && (earlier.failed || writIsBack || nodeIsBack || storageIsBack)
 }
 
 // isHeld reports whether the guest's last try has failed, or the last search for its backup.
@@ -60,6 +62,8 @@ func (k *Keeper) watchAvailability(ctx context.Context) {
 	if now.at.Sub(earlier.at).Abs() < availabilityEvery || !k.hasGuest((*guestEntry).isHeld) {
 		return
 	}
+
+	now.halted = k.cfg.Desk.Halted() != nil
 
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
