@@ -31,11 +31,26 @@ func (r Readiness) Sources() []Source {
 			"Check the ledger's database or disk. "+RunDoctor),
 		source(Host, "host", r.Host, "The service can't reach Proxmox VE", RunDoctor),
 		source(NotReady, "disk", r.Disk,
-			"The service isn't ready: the ledger's disk has no room for new operations", "Free some space on that disk"),
+			"The service isn't ready: the ledger's disk has no room for new operations",
+			"Free some space on that disk. If writ refuses to delete a backup or volume there, delete it at the host"),
 		source(NotReady, "mark", r.Mark, "The service isn't ready: it can't save its high-water mark", RunDoctor),
 		source(NotReady, "views", r.Views,
 			"The service isn't ready: its lists are being rebuilt, and may be incomplete", "Wait. If it lasts, see the service's log"),
 	}
+}
+
+// OfStoppedViews reports views that wait to be reopened after a failed write. Every caller may see it, so it leaves out the error.
+func OfStoppedViews(isDiskFull bool) Entry {
+	e := Entry{
+		Kind: NotReady, Subject: "stopped views", Notify: IfLasting,
+		Text:   "The service isn't ready: its lists have stopped after a failed write",
+		Remedy: "It keeps trying, with growing pauses. " + RunDoctor,
+	}
+	if isDiskFull {
+		e.Text = "The service isn't ready: its lists have stopped, because their disk is full"
+		e.Remedy = "Free some space on that disk, and they resume within a minute. Until then, keep guests by their VMID"
+	}
+	return e
 }
 
 // OfBuilds names the views that are being built, and how many percent of the ledger each has read.

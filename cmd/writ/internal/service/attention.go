@@ -37,7 +37,7 @@ func (l look) collect(ctx context.Context) []attention.Entry {
 func (l look) sources() []attention.Source {
 	s := l.service
 	readiness := attention.Readiness{
-		Ledger: s.Store.Health, Host: l.host, Views: s.views.check,
+		Ledger: s.Store.Health, Host: l.host, Views: s.views.checkUnlessStopped,
 		Disk: func(context.Context) error { return s.checkDiskSpace() },
 		Mark: func(context.Context) error { return s.Engine.MarkUnsaved() },
 	}

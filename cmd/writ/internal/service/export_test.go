@@ -52,6 +52,13 @@ func (s *Service) AttentionToHostToken(ctx context.Context, now time.Time) ([]at
 	return look{service: s, now: now}.hostToken(ctx)
 }
 
+func (s *Service) Projections() (all []projections.Projection) {
+	for _, row := range viewTable(s.Store) {
+		all = append(all, row.projection)
+	}
+	return all
+}
+
 // Helpers of both test packages.
 var (
 	AnswerOf    = answerOf

@@ -205,7 +205,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		Unreachable: s.unreachable, FindGuest: s.findGuest,
 		Ready: []httpapi.Check{
 			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
-			{Name: "disk", Test: func(context.Context) error { return s.checkDiskSpace() }, Public: true},
+			{Name: "disk", Test: s.checkDisks, Public: true},
 			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.Engine.MarkUnsaved()) }, Public: true},
 			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policyInForce(ctx); return err }},
 			{Name: "views", Test: s.views.check},

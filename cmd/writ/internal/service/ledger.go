@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/fanout"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/client"
@@ -57,25 +55,4 @@ func (p ledgerPart) close() error {
 		return nil
 	}
 	return p.service.Store.Close()
-}
-
-// checkDiskSpace fails if the disk only has room for compactions and the last events of operations.
-func (s *Service) checkDiskSpace() error {
-	if s.Store.Embedded == nil {
-		return nil // the database monitors its disks
-	}
-	reserve := s.opts.Config.Limits.DiskReserve
-	// This runs for each operation, so the exact need is only determined when space is short.
-	if free, _, err := s.Store.Embedded.DiskSpace(); err == nil && config.ByteSize(free) >= pebblestore.MaxCompactionBytes+reserve {
-		return nil
-	}
-	r, err := ledger.SpaceOf(s.Store.Embedded, reserve)
-	if err != nil {
-		return fmt.Errorf("can't determine its disk space: %w", err)
-	}
-	if !r.Enough() {
-		return fmt.Errorf("its disk has %s; enlarge it, or free something else on it (the ledger is %s)",
-			r, s.opts.Config.Store.Embedded.Path)
-	}
-	return nil
 }

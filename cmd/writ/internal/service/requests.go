@@ -56,7 +56,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,
-		Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace, Go: w.running.Go,
+		Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace, CheckLists: s.views.whyStopped, Go: w.running.Go,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 	})
 	if err != nil {

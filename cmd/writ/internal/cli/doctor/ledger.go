@@ -115,6 +115,7 @@ func (dr *doctor) askAboutMark(ctx context.Context) {
 const (
 	policyCheck = "policy in force"
 	markCheck   = "high-water mark"
+	makeRoom    = "make room; with less than half of the reserve, delete backups and volumes at the host"
 	askLater    = "run writ doctor again once the service is running: only the service knows whether it can write there"
 )
 
@@ -159,9 +160,9 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	case err != nil:
 		dr.diagnosis.add(Fail, "disk", "", "%v", err)
 	case !r.Enough():
-		dr.diagnosis.add(Fail, "disk", "make room", "%s: nothing is claimed", r)
+		dr.diagnosis.add(Fail, "disk", makeRoom, "%s: it is too full for new operations", r)
 	case r.Free < r.Merging+2*r.Ends:
-		dr.diagnosis.add(Warn, "disk", "make room", "%s; below that nothing is claimed", r)
+		dr.diagnosis.add(Warn, "disk", "make room", "%s; below that it is too full for new operations", r)
 	default:
 		dr.diagnosis.ok("disk", "%s", r)
 	}
