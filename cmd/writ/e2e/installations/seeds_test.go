@@ -5,9 +5,9 @@
 //	go test ./cmd/writ/e2e/installations -v -first 5000 -for 1h -timeout 2h
 //
 // writ setup makes each installation, and service.Start runs it with its real intervals in a synctest bubble. Only the network,
-// the cluster and the shared database are simulated. People run the real commands, and tools call the gateway (steps_test.go).
-// The judge (judge_test.go) never reads the ledger. It works out what may and must happen from what people did and were shown, and
-// compares that with the host and with what writ says. excuses_test.go lists what it lets pass.
+// the cluster, the shared database and a full disk are simulated. People run the real commands, and tools call the gateway
+// (steps_test.go). The judge (judge_test.go) never reads the ledger. It works out what may and must happen from what people did and
+// were shown, and compares that with the host and with what writ says. excuses_test.go lists what it lets pass.
 //
 // # Known limits
 //
@@ -32,8 +32,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
-	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -110,8 +110,9 @@ func TestReplay(t *testing.T) {
 		check(t, h, *shrinks)
 		return
 	}
-	bubbletest.Run(t, func(t *testing.T) {
+	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		w := newWorld(t, h.instances)
+		w.fillable = disk
 		w.play(h.steps)
 		data, err := json.Marshal(w.result)
 		w.must(err)

@@ -86,6 +86,7 @@ var kinds = []kind{
 	{"accept", "rollbacks", (*world).acceptRollback},
 	{"restart", "outages policy people", (*world).restart},
 	{"nights", "outages", (*world).nights},
+	{"disk-fills", "outages", (*world).diskFills},
 	{"host-fails", "host disks backups", (*world).hostFails},
 	{"token-expires", "host", (*world).tokenExpires},
 	{"writes-fail", "host", (*world).writesFail},

@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
@@ -57,6 +58,7 @@ type world struct {
 	files     int       // how many were named
 	step      int
 	hostCalls atomic.Int64
+	fillable  *disktest.Disk // only in histories
 
 	mu      sync.Mutex // guards notices, webhooks and the story
 	notices []message
