@@ -437,6 +437,29 @@ func TestRestoreOptions(t *testing.T) {
 		"Permission check failed (pool 'p2' does not exist)")
 }
 
+func TestRestoreNamesCloudInitImageByItsStorage(t *testing.T) {
+	for onto, want := range map[string]string{
+		"files":  "files:105/vm-105-cloudinit.qcow2",
+		"tree":   "tree:105/vm-105-cloudinit.raw",
+		"thick":  "thick:vm-105-cloudinit",
+		"chains": "volume name 'vm-105-cloudinit' does not match requested format 'qcow2'",
+	} {
+		r := newRig(t, pvesim.Pace{})
+		for id, kind := range map[string]string{"files": "dir", "tree": "btrfs", "thick": "lvm", "chains": "lvm"} {
+			r.sim.AddStorage(pvesim.Storage{ID: id, Type: kind, Content: []string{"images"}})
+		}
+		r.sim.EditStorage("chains", func(s *pvesim.Storage) { s.Options = map[string]string{"snapshot-as-volume-chain": "1"} })
+		r.vm(105, 1)
+		r.sim.EditGuest(105, map[string]string{"ide2": "files:105/vm-105-cloudinit.qcow2,media=cdrom"})
+
+		exit := r.exit(r.restores(pvesim.QEMU, "105", r.backup(105).VolID, "&storage="+onto))
+		g, _ := r.sim.Guest(105)
+		if got := g.Config["ide2"] + " " + exit; !strings.Contains(got, want) {
+			t.Errorf("onto %s: got %q, want %q in it", onto, got, want)
+		}
+	}
+}
+
 func TestRestoreTwiceAtOnce(t *testing.T) {
 	r := newRig(t, pvesim.Pace{Volume: time.Second})
 	r.vm(105, 1)

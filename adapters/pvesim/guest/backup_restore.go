@@ -195,10 +195,7 @@ func (r *restore) allocate(n *cluster.Node, sl *targetDisk) string {
 		return "can't allocate space in iscsi storage"
 	}
 
-	format := sl.format
-	if !st.FileBased() || !slices.Contains([]string{"raw", "qcow2", "vmdk"}, format) {
-		format = "raw"
-	}
+	format := st.ResolveFormat(sl.format)
 	if isCloudInit(sl.drive) {
 		return r.allocateCloudInit(n, sl, format)
 	}

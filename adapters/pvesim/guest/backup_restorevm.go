@@ -148,6 +148,9 @@ func (r *restore) planDisksOfVM(t *cluster.Task) string {
 		if _, ext, ok := strings.Cut(volid[strings.LastIndex(volid, "/")+1:], "."); ok {
 			sl.format = ext
 		}
+		if isCloudInit(drive) && r.s.storages.Stores[sl.store] == nil {
+			sl.format = "raw" // only its storage can tell the format (qemu-server: PVE::QemuServer#parse_backup_hints)
+		}
 		if r.store != "" {
 			sl.store = r.store
 		}

@@ -29,6 +29,11 @@ func (r *restore) allocateCloudInit(n *cluster.Node, sl *targetDisk, format stri
 		name = fmt.Sprintf("%d/%s.%s", r.vmid, name, format)
 	}
 
+	// qemu-server 9.2.6 only adds the format to the names of files (pve-storage: LVMPlugin, verify_volname_format).
+	if st.Type == "lvm" && format == "qcow2" {
+		return fmt.Sprintf("volume name '%[1]s' does not match requested format 'qcow2' (did you mean '%[1]s.qcow2'?)", name)
+	}
+
 	volid := st.ID + ":" + name
 	if _, old := r.s.storages.Volume(n, volid); old != nil {
 		return "disk image '" + st.FilePath(volid) + "' already exists"

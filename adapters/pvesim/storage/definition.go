@@ -233,6 +233,23 @@ func (st *Storage) FileBased() bool {
 	return slices.Contains([]string{"dir", "nfs", "cifs", "btrfs", "cephfs"}, st.Type)
 }
 
+// ResolveFormat returns the format of a restored disk. It is that of the original, if the storage supports that.
+// (pve-storage: PVE::Storage#resolve_format_hint)
+func (st *Storage) ResolveFormat(original string) string {
+	var others []string
+	switch {
+	case st.Type == "lvm" && st.Options["snapshot-as-volume-chain"] == "1":
+		others = []string{"qcow2"}
+	case st.FileBased() && st.Type != "btrfs":
+		others = []string{"qcow2", "vmdk"}
+	}
+
+	if slices.Contains(others, original) {
+		return original
+	}
+	return "raw"
+}
+
 // ownerByName returns the VMID in the name of a disk, or 0.
 func ownerByName(volid string) int {
 	_, name, ok := strings.Cut(volid, ":")
