@@ -30,6 +30,8 @@ const (
 	NoteUnproven = "destination unproven: "
 	// NoteNameReused precedes a container's missing volumes, whose names a restore may give to new ones.
 	NoteNameReused = "may reuse the name of the missing "
+	// NoteCloudInitOnChain precedes an LVM storage with volume chains, on which a restore creates a qcow2 cloud-init image.
+	NoteCloudInitOnChain = "may fail at its cloud-init drive on storage "
 	// NoteTooLarge is NoteNoRoom for thick storages, where the restore is bound to fail.
 	NoteTooLarge = "doesn't fit on storage "
 	// NoteNoRoom precedes the storages that have less room than a restore's disks.

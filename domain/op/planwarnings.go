@@ -138,6 +138,14 @@ func (p Plan) destinationWarnings(archive PlanItem) (all []Warning) {
 		all = append(all, unprovenWarning(unchecked, cause))
 	}
 
+	if storage := archive.noteAfter(NoteCloudInitOnChain); storage != "" {
+		all = append(all, Warning{
+			Title: "The cloud-init drive may lose the machine on storage " + storage,
+			Text: "On LVM with snapshot-as-volume-chain, qemu-server 9.2.6 deletes the disks, and then fails to create a qcow2 " +
+				"cloud-init image. Choose another storage, unless you know that your version has fixed this.",
+		})
+	}
+
 	if volumes := archive.noteAfter(NoteNameReused); volumes != "" {
 		all = append(all, Warning{
 			Title: "The container is missing " + volumes,
