@@ -47,7 +47,7 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 
 	for _, volid := range volids {
 		found := slices.ContainsFunc(listed, func(v inventory.VolumeOnNode) bool { return v.VolID == volid })
-		if !found && !p.Before.IsMissing(volid) && logSaysNotFound(p.Log, volid) {
+		if !found && !p.Before.IsMissing(volid) && logSaysNotFound(ctx, p, volid) {
 			left = append(left, volid)
 			reasons = append(reasons,
 				volid+": by the task's log it did not exist, though it did right before the launch; "+
@@ -71,13 +71,20 @@ func onOtherNodes(ctx context.Context, p *Probe, volids []string) (listed []inve
 	return m.StillOn(ctx, p.Before.Node, p.Guest, volids)
 }
 
-// logSaysNotFound reports whether a task's log says that a volume didn't exist.
-func logSaysNotFound(log []string, volid string) bool {
-	_, name, _ := strings.Cut(volid, ":")
+// logSaysNotFound reports whether a task's log says that a volume didn't exist. The log names a path, and each storage numbers its
+// own disks. So only the folder tells two disks of one name apart.
+func logSaysNotFound(ctx context.Context, p *Probe, volid string) bool {
+	storage, name, _ := strings.Cut(volid, ":")
 	parts := strings.Split(name, "/")
 	file := "/" + strings.Join(parts[max(0, len(parts)-2):], "/") // without the base of a linked clone
-	return slices.ContainsFunc(log, func(line string) bool {
+
+	return slices.ContainsFunc(p.Log, func(line string) bool {
 		m := notFoundPattern.FindStringSubmatch(line)
-		return m != nil && strings.HasSuffix(m[1], file)
+		if m == nil || !strings.HasSuffix(m[1], file) {
+			return false
+		}
+
+		defined, err := inventory.ReadStorages(ctx, p.Host.Cluster)
+		return err != nil || defined.MayHoldFile(p.Before.Node, storage, m[1])
 	})
 }

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"context"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -69,6 +70,20 @@ func (st *Storages) Everywhere(name string) bool {
 	return s.folder() != "" && slices.ContainsFunc(st.rows, func(o storage) bool {
 		return bool(o.Shared) && o.folder() != "" && isUnder(s.folder(), o.folder())
 	})
+}
+
+// MayHoldFile reports whether a file on a node may belong to a storage. Of nested storages, it belongs to the innermost.
+func (st *Storages) MayHoldFile(node, name, file string) bool {
+	folder := st.byName(name).folder()
+	if folder == "" {
+		return true
+	}
+
+	file = path.Clean(file)
+	isInner := func(o storage) bool {
+		return o.On(node) && len(o.folder()) > len(folder) && isUnder(file, o.folder())
+	}
+	return isUnder(file, strings.TrimSuffix(folder, "/")) && !slices.ContainsFunc(st.rows, isInner)
 }
 
 // perhapsShared reports whether nodes may have the same volumes on a storage that isn't marked as shared:
