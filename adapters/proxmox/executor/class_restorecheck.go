@@ -39,7 +39,7 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	if unread != nil && a.Intent.Params.Storage == "" {
 		seen.Archive.Unproven = "only the backup's configuration names the storage, and it can't be read: " + hostsReason(unread)
 	} else {
-		checkDestinations(ctx, h, seen, archive.Targets(a.Intent.Params))
+		checkDestinations(ctx, h, seen, present, archive, a.Intent.Params)
 	}
 	if unchecked != nil && seen.Archive.Unproven == "" {
 		seen.Archive.Unproven = "the list of storages can't be read: " + unchecked.Error()
@@ -47,7 +47,7 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 
 	// An attempt without proof gets an error, however the check has failed. The engine then looks again, and in the end records an
 	// interruption, so the order can still run later. A restore that must fail ends the attempt anyway, as an obstacle.
-	mustFail := len(seen.Archive.StoragesOff) > 0 || len(failures) > 0
+	mustFail := len(seen.Archive.StoragesOff) > 0 || len(seen.Archive.Failures) > 0
 	outOfTime := ctx.Err() != nil // the next read's error wouldn't name the storage
 	if why := host.UnprovenDestination(seen); (launches || outOfTime) && why.Exists() && !mustFail {
 		return errors.New(why.Text)
@@ -55,13 +55,15 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	return nil
 }
 
-// checkDestinations adds the destinations to seen.Archive that are off or unproven.
-func checkDestinations(ctx context.Context, h *inventory.Cluster, seen op.Observed, storages []string) {
+// checkDestinations adds the destinations to seen.Archive that are off or unproven, and a cloud-init image that is in the way.
+func checkDestinations(
+	ctx context.Context, h *inventory.Cluster, seen op.Observed, present inventory.GuestConfig, archive inventory.Archive, p op.Params,
+) {
 	ctx, cancel := context.WithTimeout(ctx, destinationsTimeout)
 	defer cancel()
 
 	var causes []string
-	for _, d := range h.CheckDestinations(ctx, seen.Node, seen.VMID, storages) {
+	for _, d := range h.CheckDestinations(ctx, seen.Node, seen.VMID, archive.Targets(p)) {
 		switch {
 		case d.Off.Exists():
 			seen.Archive.StoragesOff = append(seen.Archive.StoragesOff, d.Off.String())
@@ -71,6 +73,16 @@ func checkDestinations(ctx context.Context, h *inventory.Cluster, seen op.Observ
 		}
 	}
 	seen.Archive.Unproven = strings.Join(causes, ", and ")
+	if len(causes) > 0 || len(seen.Archive.StoragesOff) > 0 {
+		return // nothing is sent, and another list could hang
+	}
+
+	switch conflict, err := h.CloudInitConflict(ctx, seen, present, archive, p); {
+	case err != nil:
+		seen.Archive.Unproven = "the search for an old cloud-init image has failed: " + err.Error()
+	case conflict != "":
+		seen.Archive.Failures = append(seen.Archive.Failures, conflict)
+	}
 }
 
 // archiveInTime reads a backup's configuration. A launch retries for a while, so that a brief outage doesn't hide an id map.

@@ -18,11 +18,14 @@ const (
 	cloudInitDrive = cloudInitImage + ",media=cdrom"
 )
 
+func inSlot(slot, image string) driveSettings { return driveSettings{slot: image + ",media=cdrom"} }
+
 // A drivesCase is a machine's restore, with its additional drives in the backup and at present.
 type drivesCase struct {
 	backup, present driveSettings
 	onto            string
 	imageMissing    bool
+	images          []string // beside cloudInitImage
 	fails           bool
 }
 
@@ -35,6 +38,11 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 		{ID: "direct", Type: "iscsidirect"},
 		{ID: "disabled", Type: "dir", Disabled: true},
 		{ID: "dead", Type: "dir", Offline: true},
+		{ID: "files", Type: "dir", Path: "/mnt/files"},
+		{ID: "alias", Type: "dir", Path: "/mnt/files"},
+		{ID: "tree", Type: "btrfs"},
+		{ID: "thick", Type: "lvm"},
+		{ID: "chains", Type: "lvm", Options: map[string]string{"snapshot-as-volume-chain": "1"}},
 	} {
 		s.Content = []string{"images"}
 		r.Sim.AddStorage(s)
@@ -43,6 +51,9 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 	r.Guest(pvesim.QEMU)
 	if !c.imageMissing {
 		r.Add(r.Sim.AddVolume(pvesim.Volume{Node: "pve1", VolID: cloudInitImage, VMID: 107, Size: 4 << 20}))
+	}
+	for _, volid := range c.images {
+		r.Add(r.Sim.AddVolume(pvesim.Volume{Node: "pve1", VolID: volid, VMID: 107, Size: 4 << 20}))
 	}
 	r.Sim.EditGuest(107, c.backup)
 	in := proxmoxtest.RestoreOf(pvesim.QEMU, r.Backup(107))
@@ -60,6 +71,7 @@ func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
 	lun := driveSettings{"scsi5": "san:0.0.1.scsi-36001,size=1G"}
 	inIDE := driveSettings{"ide2": cloudInitDrive}
 	inSCSI := driveSettings{"scsi5": cloudInitDrive}
+	const raw, qcow2 = "files:107/vm-107-cloudinit.raw", "files:107/vm-107-cloudinit.qcow2"
 
 	for name, c := range map[string]drivesCase{
 		"removed: disk":         {present: driveSettings{"scsi5": "old:vm-107-disk-5"}, fails: true},
@@ -89,6 +101,22 @@ func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
 		"cloud-init: onto its storage": {
 			backup: driveSettings{"ide2": "nas:107/vm-107-cloudinit.raw,media=cdrom"}, present: inSCSI, onto: "local-lvm", fails: true,
 		},
+		"cloud-init: leftover":                     {backup: inIDE, fails: true},
+		"cloud-init: leftover, and none in backup": {},
+		"cloud-init: leftover file":                {backup: inSlot("ide2", qcow2), images: []string{qcow2}, fails: true},
+		"cloud-init: moved, with another format":   {backup: inSlot("ide2", qcow2), present: inSlot("scsi5", raw), images: []string{raw}},
+		"cloud-init: from LVM to a raw leftover":   {backup: inIDE, onto: "files", images: []string{raw}, fails: true},
+		"cloud-init: from LVM to a qcow2 leftover": {backup: inIDE, onto: "files", images: []string{qcow2}},
+		"cloud-init: leftover beside a freed one": {
+			backup: inSlot("ide2", qcow2), present: inSlot("ide2", raw), images: []string{raw, qcow2}, fails: true,
+		},
+		"cloud-init: raw on btrfs": {
+			backup: inSlot("ide2", qcow2), onto: "tree", images: []string{"tree:107/vm-107-cloudinit.raw"}, fails: true,
+		},
+		"cloud-init: raw from a removed storage": {
+			backup: inSlot("ide2", "old:107/vm-107-cloudinit.qcow2"), onto: "files", images: []string{raw}, fails: true,
+		},
+		"cloud-init: freed under another name": {backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "alias", images: []string{raw}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, in := c.prepare(t)
@@ -115,6 +143,84 @@ func TestUnreadableBackupAddsNoRefusal(t *testing.T) {
 	if _, why := r.Look(in); why != "" {
 		t.Errorf("got the obstacles %q, want none", why)
 	}
+}
+
+func TestFailedSearchForCloudInitImageLeavesDestinationUnproven(t *testing.T) {
+	r, in := drivesCase{backup: inSlot("ide2", cloudInitImage), onto: "files"}.prepare(t)
+	// The first list proves the destination.
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: filesContent, Status: 200, Reason: "OK", Body: `{"data":[]}`})
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: filesContent, Status: 500, Reason: "I/O error", Times: -1})
+
+	if seen, _ := r.Look(in); !strings.Contains(seen.Archive.Unproven, "cloud-init") {
+		t.Errorf("got %+v, want the failed search as the reason to wait", seen.Archive)
+	}
+}
+
+const filesContent = "/nodes/pve1/storage/files/content"
+
+func TestRestoreWarnsExactlyIfCloudInitFailsOnVolumeChains(t *testing.T) {
+	const qcow2 = "files:107/vm-107-cloudinit.qcow2"
+	for name, c := range map[string]drivesCase{
+		"qcow2 in place":     {backup: inSlot("ide2", "chains:vm-107-cloudinit.qcow2"), fails: true},
+		"qcow2 from a file":  {backup: inSlot("ide2", qcow2), onto: "chains", fails: true},
+		"raw":                {backup: inSlot("ide2", "chains:vm-107-cloudinit")},
+		"no drive":           {onto: "chains"},
+		"LVM without chains": {backup: inSlot("ide2", qcow2), onto: "thick"},
+		"another storage":    {backup: inSlot("ide2", "chains:vm-107-cloudinit.qcow2"), onto: "files"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, in := c.prepare(t)
+
+			p := r.Plan(in)
+			first := p.Warnings()[0].String()
+			if warns := strings.Contains(first, "cloud-init") && strings.Contains(first, "another storage"); warns != c.fails || len(p.Obstacles) > 0 {
+				t.Errorf("got the obstacles %q and the warning %q, want no obstacle, and a warning: %t", p.Obstacles, first, c.fails)
+			}
+
+			ending := r.Order(in).Play()
+			g, _ := r.Sim.Guest(107)
+			if lost := g.Config["scsi0"] == ""; lost != c.fails {
+				t.Errorf("got the configuration %v, want a lost machine: %t (%s)", g.Config, c.fails, ending.Reasons())
+			}
+		})
+	}
+}
+
+func TestHiddenStorageIsNotCalledRemoved(t *testing.T) {
+	const disk = "files:107/vm-107-disk-5.raw"
+	hide := func(t *testing.T, onto string) (*proxmoxtest.ClassRig, op.Intent) {
+		r, in := drivesCase{present: driveSettings{"scsi5": disk}, images: []string{disk}, onto: onto}.prepare(t)
+		user, _, _ := strings.Cut(proxmoxtest.Token, "!")
+		r.Sim.Grant("/storage/files", user, "NoAccess", true)
+		return r, in
+	}
+
+	t.Run("with a present disk", func(t *testing.T) {
+		r, in := hide(t, "local-lvm")
+
+		p := r.Plan(in)
+		if note := proxmoxtest.Remains(p, disk); len(p.Obstacles) > 0 || !strings.Contains(note, "Datastore.Audit on /storage/files") {
+			t.Errorf("got the obstacles %q and the note %q, want only a note with the missing right", p.Obstacles, note)
+		}
+		r.Order(in).Play().Want(t, "none", op.EffectDone)
+	})
+
+	t.Run("as the destination", func(t *testing.T) {
+		r, in := hide(t, "files")
+
+		if seen, _ := r.Look(in); len(seen.Archive.StoragesOff) > 0 || !strings.Contains(seen.Archive.Unproven, "Datastore.Audit") {
+			t.Errorf("got %+v, want an unproven destination with the missing right", seen.Archive)
+		}
+	})
+
+	t.Run("without an answer", func(t *testing.T) {
+		r, in := hide(t, "local-lvm")
+		r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: filesContent, Status: 500, Reason: "busy", Times: -1})
+
+		if got := fmt.Sprint(r.Plan(in).Obstacles); !strings.Contains(got, "can't tell whether storage files exists") {
+			t.Errorf("got the obstacles %s, want the unanswered question", got)
+		}
+	})
 }
 
 func TestRestoreWarnsOfContainersMissingVolume(t *testing.T) {

@@ -46,6 +46,13 @@ func (cl *Cluster) CheckDestinations(ctx context.Context, node string, vmid int,
 // checkDestination only reads st, so it may be called concurrently.
 func (st *Storages) checkDestination(ctx context.Context, at nodeStorage, vmid int) Destination {
 	s := st.byName(at.storage).Storage
+	switch hidden, err := st.isHidden(ctx, at.node, s); {
+	case err != nil:
+		return Destination{Storage: s.Name, Unproven: err}
+	case hidden:
+		return Destination{Storage: s.Name, Unproven: st.hiddenError(s.Name)}
+	}
+
 	if why := s.whyNotEnabled(at.node); why.Exists() {
 		return Destination{Storage: s.Name, Off: why}
 	}

@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -13,24 +12,22 @@ import (
 
 // RestoreFailures returns why the host would delete a machine's disks and then fail to restore it, each with a way around.
 // If the backup's configuration is unreadable, pass the zero Archive: the result then only has what is true for any backup.
+// With an error, it returns those that it has found. See also [Cluster.CloudInitConflict].
 func (cl *Cluster) RestoreFailures(ctx context.Context, seen op.Observed, present GuestConfig, a Archive, p op.Params) ([]string, error) {
 	defined, err := ReadStorages(ctx, cl)
 	if err != nil {
 		return nil, briefly(err)
 	}
 
-	return slices.Concat(
-		defined.drivesOnRemovedStorages(present),
-		defined.iSCSIDestinations(a.Targets(p)),
-		cloudInitConflicts(seen, present, a, p),
-	), nil
+	failures, err := defined.drivesOnRemovedStorages(ctx, seen.Node, present)
+	return append(failures, defined.iSCSIDestinations(a.Targets(p))...), err
 }
 
 // drivesOnRemovedStorages describes the drives at which the host's clean-up fails. The host asks for the path of each attached
 // disk before it checks the owner, so other guests' disks count too (qemu-server QemuServer.pm#restore_cleanup_oldconf).
-func (st *Storages) drivesOnRemovedStorages(present GuestConfig) (failures []string) {
+func (st *Storages) drivesOnRemovedStorages(ctx context.Context, node string, present GuestConfig) (failures []string, _ error) {
 	if present.Seen.Type != op.QEMU {
-		return nil // class.DisksRemovable covers containers
+		return nil, nil // class.DisksRemovable covers containers
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(present.Drives)) {
@@ -42,12 +39,17 @@ func (st *Storages) drivesOnRemovedStorages(present GuestConfig) (failures []str
 			continue
 		}
 
-		if s := st.StorageOf(volid); s.Type == "" {
+		s := st.StorageOf(volid)
+		removed, err := st.isRemoved(ctx, node, s)
+		if err != nil {
+			return failures, err
+		}
+		if removed {
 			failures = append(failures, fmt.Sprintf(
 				"%[1]s is on storage %[2]s, which was removed: detach %[1]s first, or restore to a free VMID", key, s.Name))
 		}
 	}
-	return failures
+	return failures, nil
 }
 
 // iSCSIDestinations describes the destinations that only offer existing LUNs (pve-storage ISCSIPlugin.pm and
@@ -59,37 +61,4 @@ func (st *Storages) iSCSIDestinations(destinations []string) (failures []string)
 		}
 	}
 	return failures
-}
-
-// cloudInitConflicts describes the cloud-init images that have the name of the one that a restore creates. That name only depends
-// on the VMID, and the host only frees the slots that it restores (qemu-server QemuServer.pm#restore_allocate_devices).
-func cloudInitConflicts(seen op.Observed, present GuestConfig, a Archive, p op.Params) (failures []string) {
-	slot, destination := a.cloudInitDrive(p)
-
-	for _, key := range slices.Sorted(maps.Keys(present.Drives)) {
-		volid := present.Drives[key]
-		image := cloudInitVolume.FindStringSubmatch(volid)
-		if image == nil || image[1] != destination {
-			continue
-		}
-
-		isOwn := slices.Contains(seen.Volumes, volid)
-		isFreed := a.DefaultStorages[key] != ""
-		if isOwn && !isFreed && !seen.IsMissing(volid) {
-			failures = append(failures, fmt.Sprintf("the cloud-init image in %[1]s has the name that the backup's %[2]s needs on storage %[3]s: "+
-				"remove %[1]s first, or choose another storage", key, slot, destination))
-		}
-	}
-	return failures
-}
-
-// cloudInitDrive returns the slot of the backup's cloud-init drive, and the storage on which a restore creates its image. Both
-// are empty if there is no such drive.
-func (a Archive) cloudInitDrive(p op.Params) (slot, destination string) {
-	for _, key := range slices.Sorted(maps.Keys(a.DefaultStorages)) {
-		if cloudInitVolume.MatchString(DriveVolume(a.settings[key])) {
-			return key, cmp.Or(p.Storage, a.DefaultStorages[key])
-		}
-	}
-	return "", ""
 }

@@ -260,6 +260,13 @@ func (st *Storages) checkTogether(ctx context.Context, node string, storages []s
 
 func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacle, error) {
 	s := st.byName(at.storage)
+	switch hidden, err := st.isHidden(ctx, at.node, s.Storage); {
+	case err != nil:
+		return op.Obstacle{}, err
+	case hidden:
+		return op.Becausef("writ can't check storage %s, because %v", s.Name, st.hiddenError(s.Name)), nil
+	}
+
 	if why := s.whyNotEnabled(at.node); why.Exists() {
 		return why, nil
 	}
@@ -267,6 +274,33 @@ func (st *Storages) whyUnusable(ctx context.Context, at nodeStorage) (op.Obstacl
 		return op.Obstacle{}, err
 	}
 	return notActive(at), nil
+}
+
+// isRemoved reports whether the host says that a storage doesn't exist. The list of storages doesn't prove that, because it omits
+// those that the token can't see.
+func (st *Storages) isRemoved(ctx context.Context, node string, s Storage) (bool, error) {
+	if s.Type != "" {
+		return false, nil
+	}
+
+	_, err := st.host.listFew(ctx, node, s, 0)
+	switch {
+	case IsNoStorage(err, s.Name):
+		return true, nil
+	case err == nil, IsPrivilegeError(err):
+		return false, nil
+	}
+	return false, fmt.Errorf("can't tell whether storage %s exists: %w", s.Name, briefly(err))
+}
+
+// isHidden reports whether the list of storages omits one that hasn't been removed.
+func (st *Storages) isHidden(ctx context.Context, node string, s Storage) (bool, error) {
+	removed, err := st.isRemoved(ctx, node, s)
+	return s.Type == "" && !removed, err
+}
+
+func (st *Storages) hiddenError(name string) error {
+	return lacksPrivilege("token %s lacks Datastore.Audit on /storage/%s", st.host.TokenID, name)
 }
 
 // whyNotEnabled returns why the storage's definition keeps a node from using it; empty if it doesn't.

@@ -39,6 +39,8 @@ type Storage struct {
 	Shared    api.Flag `json:"shared"` // also set for types that are always shared
 	// SafeRemove means that thick LVM overwrites a removed volume before it frees the room.
 	SafeRemove api.Flag `json:"saferemove"`
+	// VolumeChains means that snapshots are chains of qcow2 images.
+	VolumeChains api.Flag `json:"snapshot-as-volume-chain"`
 	// Fingerprint is that of a backup server's certificate.
 	Fingerprint string `json:"fingerprint"`
 	// MaxProtected limits the protected backups of each VMID; -1 means no limit.

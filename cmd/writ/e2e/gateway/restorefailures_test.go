@@ -80,6 +80,29 @@ func (c failingRestore) play(t *testing.T) {
 	}
 }
 
+func TestLeftoverCloudInitImageCanBeDeletedAsAdvised(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const image = "local-lvm:vm-200-cloudinit"
+		w := newDestinationWorld(t)
+		restore := failingRestore{backup: settings{"ide2": image + ",media=cdrom"}, since: settings{"ide2": ""}}.prepare(w)
+
+		_, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "alice"}, restore)
+		wantMentioned(t, fmt.Sprint(err), "writ request --class volume-delete --node pve1 --volume "+image+" --reason leftover")
+
+		deletion := request.Spec{Reason: "leftover", Intent: op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: image}}}
+		for _, spec := range []request.Spec{deletion, restore} {
+			r := requestAtDesk(w, spec)
+			forAllAtOnce(w.Requests(), w.Sign)
+			clocktest.Pass(time.Minute)
+
+			if o := recordedOp(w, r.Nonce); o.State != op.StateSucceeded {
+				t.Fatalf("%s: got %q, want a success: %+v", spec.Intent.Class, o.State, o.Failed)
+			}
+		}
+	})
+}
+
 // tryToApprove is World.Sign for an approval that may end its request.
 func tryToApprove(w *servicetest.World, r request.Request) error {
 	unsigned, err := signedop.Assemble(r.Document)
