@@ -76,6 +76,7 @@ func (x *planner) describeBackups(ctx context.Context) {
 			addNote(&subject.PlanItem, op.NoteUnproven+strings.ReplaceAll(why, ";", ",")) // a semicolon ends a note
 		}
 		x.noteMissingVolumes(subject)
+		x.noteCloudInitOnChain(ctx, subject)
 		x.noteShortages(ctx, subject)
 		if subject.err != nil {
 			addNote(&subject.PlanItem, op.NoteUnread)
@@ -119,6 +120,17 @@ func (x *planner) noteMissingVolumes(b *backup) {
 
 	if len(missing) > 0 {
 		addNote(&b.PlanItem, op.NoteNameReused+strings.Join(missing, ", "))
+	}
+}
+
+// noteCloudInitOnChain notes a destination on which the host may fail to create the cloud-init image. That is no obstacle, because
+// a later version of the host may succeed.
+func (x *planner) noteCloudInitOnChain(ctx context.Context, b *backup) {
+	switch storage, err := x.host.CloudInitOnVolumeChain(ctx, x.seen.Node, b.archive, x.in.Params); {
+	case err != nil:
+		x.unread("whether its storage can take the backup's cloud-init drive", err)
+	case storage != "":
+		addNote(&b.PlanItem, op.NoteCloudInitOnChain+storage)
 	}
 }
 
