@@ -49,8 +49,8 @@ func withOwnKeepLast(all []*No) []*No {
 	return slices.Concat(all[:i], all[i+1:], all[i:i+1])
 }
 
-// earlierOrders lists a guest's orders that may have a no. No view lists the ops on a volume, so it lists the newest requests for its
-// owner.
+// earlierOrders lists a target's orders that may have a no. No view lists the ops on a volume, so it lists the volume's newest
+// requests. A no to another backup of the same prune is no objection, so those aren't read.
 func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, error) {
 	if t.Guest != nil && d.cfg.Unsuccessful != nil {
 		ctx, cancel := context.WithTimeout(ctx, objectionsTimeout)
@@ -61,7 +61,7 @@ func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, erro
 		return d.cfg.OpsIn(ctx, op.StateVoided, t.Guest.VMID, time.Time{})
 	}
 
-	q := Query{Guest: strconv.Itoa(t.Owner()), Limit: MaxPage}
+	q := Query{Guest: strconv.Itoa(t.Owner()), Volume: t.Volume, Limit: MaxPage}
 	newest, next, err := d.Nonces(ctx, q)
 	if err != nil || next == "" {
 		return newest, err
