@@ -16,6 +16,8 @@ const (
 	TypeDelayed = "CallDelayed"
 	// CallTimeout is how long a call may take to reach people or a standing order. Later, it would run as a surprise.
 	CallTimeout = 15 * time.Minute
+	// AwaitsTurn is the reason of a call that is only waiting behind others. It chooses how the call is shown, so never reword it.
+	AwaitsTurn = "other deletions on its storage come first"
 	// maxDelays limits the reasons of one call. Some errors differ with each try, because they name a port or a time.
 	maxDelays = 8
 )

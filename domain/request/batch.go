@@ -6,6 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request/internal/batch"
 )
@@ -53,6 +54,18 @@ func (d *Desk) lookFor(ctx context.Context, in op.Intent) *host.Look {
 		return nil
 	}
 	return look
+}
+
+// draftLook returns the look for the draft of a request. The requests of a prune all ask about the same backups, so the gateway
+// hands them one look. That may be as old as other reads that are only shown to people.
+func (d *Desk) draftLook(ctx context.Context, spec Spec) *host.Look {
+	now := d.cfg.Clock.Now()
+	if shared := host.HandedOn(ctx); spec.Intent.Class == op.BackupDelete && shared != nil {
+		if age := journal.Age(now, shared.Began); age >= 0 && age <= maxAdvisoryAge {
+			return shared
+		}
+	}
+	return spec.look.OrNew(now)
 }
 
 // A review is a series of looks at the requests for different targets, as when a person approves several. It asks each question

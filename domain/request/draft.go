@@ -50,7 +50,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout) // the time in the queue must not cut the plan short
 	defer cancel()
-	ctx = d.advisory(host.WithLook(ctx, spec.look.OrNew(d.cfg.Clock.Now())))
+	ctx = d.advisory(host.WithLook(ctx, d.draftLook(ctx, spec)))
 
 	dr := drafter{desk: d, policy: p, nonce: n, by: by, spec: spec, intent: spec.Intent.Clone()}
 	if err := dr.gather(ctx); err != nil {

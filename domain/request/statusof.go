@@ -141,7 +141,15 @@ func (in *Streams) addPreparation(s *Status) {
 	if last := in.Delays.Current(in.Call); last != nil {
 		since, s.Why = last.Since, last.Why
 	}
-	s.Phase, s.ExpiresAt = PhasePreparing, since.Add(client.CallTimeout)
+
+	s.Phase = PhasePreparing
+	if s.Why == client.AwaitsTurn { // that takes as long as the prune, and needs no help
+		s.waitFor(NeedQueue, since, time.Time{})
+		s.Remedy = ""
+		return
+	}
+
+	s.ExpiresAt = since.Add(client.CallTimeout)
 	s.waitFor(NeedTarget, since, time.Time{})
 }
 

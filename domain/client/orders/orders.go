@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -52,6 +53,8 @@ type Caller struct {
 type SharedTask struct {
 	ID uint32
 	At time.Time
+
+	look atomic.Pointer[host.Look] // see askInPrune
 }
 
 // An Engine reports the state of ops.
@@ -140,7 +143,8 @@ type Desk struct {
 	origins   map[op.Nonce]origin
 	pending   map[op.Nonce]pendingCall
 	waitLines map[op.Nonce][]waitLine
-	listedAt  time.Time // when Reconcile last read OpenCalls
+	queues    map[queueKey]chan struct{} // one element for each deletion that has its turn
+	listedAt  time.Time                  // when Reconcile last read OpenCalls
 }
 
 // NewDesk returns a desk that prepares orders until Stop is called.
@@ -152,6 +156,7 @@ func NewDesk(ctx context.Context, cfg Config) *Desk {
 		origins:   make(map[op.Nonce]origin),
 		pending:   make(map[op.Nonce]pendingCall),
 		waitLines: make(map[op.Nonce][]waitLine),
+		queues:    make(map[queueKey]chan struct{}),
 	}
 	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d

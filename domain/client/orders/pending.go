@@ -13,7 +13,7 @@ import (
 )
 
 // A call that can't be prepared is only tried again while its caller waits for it, and for client.CallTimeout at most. It then ends
-// with its reason.
+// with its reason. The time in which a call waits for its turn doesn't count, unless it has waited under an earlier leader.
 
 const (
 	// ReconcileEvery is how often [Desk.Reconcile] should be called. It is also the shortest pause between two tries.
@@ -36,20 +36,29 @@ type pendingCall struct {
 	polledAt time.Time // when its client last asked for its task, or repeated the call
 	// adoptedAt is when this leader found the call in the ledger. Polls aren't on record, so its client gets time for another.
 	adoptedAt time.Time
+
+	queued bool          // it is waiting for its turn
+	waited time.Duration // for its earlier turns
+}
+
+// age returns the time that counts against the call's limits.
+func (pending pendingCall) age(now time.Time) time.Duration {
+	return now.Sub(pending.since) - pending.waited
 }
 
 // isAwaited reports whether the op would be no surprise to the caller. The host's page never polls.
 func (pending pendingCall) isAwaited(now time.Time) bool {
-	return pending.by.clicks() || now.Sub(pending.since) < pollTimeout || now.Sub(pending.polledAt) < pollTimeout
+	return pending.by.clicks() || pending.age(now) < pollTimeout || now.Sub(pending.polledAt) < pollTimeout
 }
 
 // schedule plans the next look at a call. The pauses grow with its age.
 func (d *Desk) schedule(pending pendingCall) {
 	now := d.cfg.Clock.Now()
-	pending.retryAt = now.Add(min(longestPause, max(ReconcileEvery, now.Sub(pending.since)/4)))
+	pending.retryAt = now.Add(min(longestPause, max(ReconcileEvery, pending.age(now)/4)))
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	pending.polledAt = later(pending.polledAt, d.pending[pending.order.Nonce].polledAt)
+	before := d.pending[pending.order.Nonce]
+	pending.polledAt, pending.waited = later(pending.polledAt, before.polledAt), max(pending.waited, before.waited)
 	d.pending[pending.order.Nonce] = pending
 }
 
@@ -114,9 +123,14 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 	if err != nil {
 		return err
 	}
-	age := d.cfg.Clock.Now().Sub(pending.since)
-	switch busy := d.isPreparing(o.Nonce); {
-	case busy && p.delay == nil && age >= slowAfter && pending.by.Client != "":
+	age := pending.age(d.cfg.Clock.Now())
+	busy := d.isPreparing(o.Nonce)
+	needsReason := busy && p.delay == nil && age >= slowAfter && pending.by.Client != ""
+
+	switch {
+	case needsReason && pending.queued:
+		return d.recordDelay(ctx, pending, client.AwaitsTurn)
+	case needsReason:
 		return d.recordDelay(ctx, pending, "Proxmox VE is slow to answer, or other calls come first")
 	case busy:
 	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < pollTimeout:
@@ -153,7 +167,10 @@ func (d *Desk) resume(pending pendingCall) {
 		return
 	}
 
-	d.inBackground(pending.order, func(ctx context.Context) error {
+	d.inBackground(pending.order, func(untilStop context.Context) error {
+		ctx, cancel := context.WithTimeout(untilStop, recordTime)
+		defer cancel()
+
 		o, p, err := d.reread(ctx, pending.order) // it may have ended just before this goroutine began
 		if err != nil {
 			return err
@@ -161,7 +178,7 @@ func (d *Desk) resume(pending pendingCall) {
 
 		pending = pending.withRecord(o, p.delay)
 		now := d.cfg.Clock.Now()
-		left := pending.since.Add(client.CallTimeout).Sub(now)
+		left := client.CallTimeout - pending.age(now)
 		switch awaited := pending.isAwaited(now); {
 		case !p.task.untried, o.Refused != nil && p.delay == nil:
 			return nil
@@ -173,13 +190,7 @@ func (d *Desk) resume(pending pendingCall) {
 			return nil //nolint:nilerr // its status names a halt
 		}
 
-		return d.try(ctx, pending, min(left, prepareTime), func(ctx context.Context) error {
-			call, m, err := d.rereadCall(ctx, pending)
-			if err != nil {
-				return err
-			}
-			return d.runOrAsk(ctx, call, o, m)
-		})
+		return d.try(untilStop, pending, min(left, prepareTime), d.prepareLater)
 	})
 }
 

@@ -18,6 +18,9 @@ import (
 // prepareTime limits one try to prepare an order.
 const prepareTime = 2 * time.Minute
 
+// recordTime limits the ledger's work before and after a try.
+const recordTime = time.Minute
+
 // Stop ends the preparation of orders. The next leader continues them.
 func (d *Desk) Stop() {
 	d.mu.Lock()
@@ -68,16 +71,14 @@ func (d *Desk) awaitPrepared(ctx context.Context, n op.Nonce) error {
 	}
 }
 
-// inBackground works on an order, unless that is already happening.
+// inBackground works on an order, unless that is already happening. The context only ends when the desk stops.
 func (d *Desk) inBackground(o *client.Order, work func(ctx context.Context) error) {
 	if !d.startPreparing(o.Nonce) {
 		return
 	}
 	go func() {
 		defer d.finishPreparing(o.Nonce)
-		ctx, cancel := context.WithTimeout(d.serviceCtx, prepareTime+time.Minute) // with time to record a try's timeout
-		defer cancel()
-		if err := work(ctx); err != nil && d.serviceCtx.Err() == nil {
+		if err := work(d.serviceCtx); err != nil && d.serviceCtx.Err() == nil {
 			// The task's log and writ status report a ledger that fails.
 			d.cfg.Log.Warn("can't record why a call is delayed or refused", "client", o.Client, "task", o.UPID, "err", err)
 		}
@@ -89,17 +90,42 @@ func (d *Desk) prepareCall(o *client.Order, call opCall, m client.Meaning) {
 	defer d.notePoll(o) // a repeat also counts while an earlier try is running
 	d.inBackground(o, func(ctx context.Context) error {
 		pending := pendingCall{order: o, by: call.by, since: d.cfg.Clock.Now(), disks: append([]string{}, call.seen.Volumes...)}
-		return d.try(ctx, pending, prepareTime, func(ctx context.Context) error { return d.runOrAsk(ctx, call, o, m) })
+
+		return d.try(ctx, pending, prepareTime, func(ctx context.Context, pending pendingCall) error {
+			if pending.waited > soon {
+				return d.prepareLater(ctx, pending)
+			}
+			return d.runOrAsk(ctx, call, o, m)
+		})
 	})
 }
 
-// try makes one try to prepare an order, and records why it has failed.
-func (d *Desk) try(ctx context.Context, pending pendingCall, timeout time.Duration, prepare func(context.Context) error) error {
+// prepareLater is runOrAsk for a call that has waited.
+func (d *Desk) prepareLater(ctx context.Context, pending pendingCall) error {
+	call, m, err := d.rereadCall(ctx, pending)
+	if err != nil {
+		return err
+	}
+	return d.runOrAsk(ctx, call, pending.order, m)
+}
+
+// try makes one try to prepare an order, and records why it has failed. The timeout begins at the order's turn.
+func (d *Desk) try(ctx context.Context, pending pendingCall, timeout time.Duration, prepare func(context.Context, pendingCall) error) error {
+	endTurn, ok := d.awaitTurn(ctx, &pending)
+	if !ok {
+		return nil // the next leader continues it
+	}
+	defer endTurn()
+
 	d.schedule(pending)
 	defer d.schedule(pending) // the pause counts from the end of the try
+
+	ctx, stop := context.WithTimeout(ctx, timeout+recordTime)
+	defer stop()
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := prepare(limited)
+
+	err := prepare(limited, pending)
 	if no, final := errors.AsType[*RefusedError](err); final {
 		return d.refuse(ctx, pending, no.Why)
 	}
@@ -209,8 +235,11 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 
 	ctx = host.HandOn(ctx, call.look)
 	p := preparation{call: call, order: o, meaning: m, verdict: v}
-	if o.Intent.Class == op.GuestDestroy && call.seen.Type == op.LXC {
+	switch {
+	case o.Intent.Class == op.GuestDestroy && call.seen.Type == op.LXC:
 		return d.removeContainer(ctx, p)
+	case o.Intent.Class == op.BackupDelete && call.by.Shared != nil:
+		return d.askInPrune(ctx, p)
 	}
 	return d.askPeople(ctx, p)
 }

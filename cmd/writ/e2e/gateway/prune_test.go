@@ -1,0 +1,287 @@
+package gateway
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/storage"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// newPruneWorld returns a world in which guest 200 has some old backups on tank, and a new one.
+func newPruneWorld(t *testing.T, old int, perRead time.Duration) *servicetest.World {
+	t.Helper()
+	w := newBackupServerWorld(t, "")
+	setServer(w, storage.BackupServer{PerRead: perRead})
+
+	addSavedMachine(w, 200, "local-lvm")
+	addBackups(w, 200, "tank", old)
+	return w
+}
+
+func setServer(w *servicetest.World, condition storage.BackupServer) {
+	w.Sim.EditStorage("tank", func(s *pvesim.Storage) { s.BackupServer = condition })
+}
+
+func allowPrunes(w *servicetest.World, limit int) {
+	w.Allow(signedop.On{VMIDs: []string{"200"}, Storages: []string{"tank", "local"}}, signedop.Only{}, limit, op.BackupDelete)
+}
+
+// pruneToOne keeps the newest backup of guest 200. It doesn't follow the task.
+func pruneToOne(w *servicetest.World, store string) (upid string) {
+	w.T.Helper()
+	path := "/api2/json/nodes/pve1/storage/" + store + "/prunebackups?vmid=200&prune-backups=keep-last%3D1"
+	r, err := http.NewRequestWithContext(w.T.Context(), http.MethodDelete, w.Gateway+path, nil)
+	sitetest.NoError(w.T, err)
+	r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=secret")
+
+	answer := w.Send(r)
+	if answer.Text() == "" {
+		w.T.Fatalf("got %+v, want a task", answer)
+	}
+	return answer.Text()
+}
+
+func oldBackups(w *servicetest.World, store string) int {
+	isOther := func(v pvesim.Volume) bool { return !strings.HasPrefix(v.VolID, store+":backup/") }
+	return len(slices.DeleteFunc(w.Sim.Volumes(), isOther)) - 1
+}
+
+func countCalls(calls []string, part string) int {
+	return len(slices.DeleteFunc(slices.Clone(calls), func(call string) bool { return !strings.Contains(call, part) }))
+}
+
+// passUntil lets up to an hour pass.
+func passUntil(done func() bool) {
+	for began := time.Now(); !done() && time.Since(began) < time.Hour; {
+		clocktest.Pass(10 * time.Second)
+	}
+}
+
+func TestStandingPruneFinishesWithoutBeingFollowed(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newPruneWorld(t, 100, 4*time.Second)
+		allowPrunes(w, 100)
+
+		began := time.Now()
+		upid := pruneToOne(w, "tank")
+		passUntil(func() bool { return oldBackups(w, "tank") == 0 })
+		if took := time.Since(began); took < client.CallTimeout {
+			t.Errorf("the prune took %s, so it doesn't test the limit of a call", took)
+		}
+
+		clocktest.Pass(time.Minute)
+		if left, exit := oldBackups(w, "tank"), w.Task(upid); left != 0 || exit != "OK" {
+			t.Errorf("got %d backups left and the task %q, want none and OK", left, exit)
+		}
+		wantNoFailedOrUnknownOp(w)
+		w.WantSound()
+	})
+}
+
+// The outage comes when the last deletions have waited for longer than a call is retried without a poll.
+func TestPruneGetsAllRequestsDespiteLateOutage(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const backups = 50
+		w := newPruneWorld(t, backups, 6*time.Second)
+		made := func() int { return countEvents(w, request.TypeMade) }
+
+		pruneToOne(w, "tank")
+		clocktest.Pass(3 * time.Minute)
+		if made() > backups-5 {
+			t.Fatalf("got %d requests before the outage, want that more are left", made())
+		}
+
+		w.Sim.EditStorage("tank", func(s *pvesim.Storage) { s.Offline = true })
+		clocktest.Pass(time.Minute)
+		w.Sim.EditStorage("tank", func(s *pvesim.Storage) { s.Offline = false })
+
+		passUntil(func() bool { return made() == backups })
+		if made() != backups {
+			t.Errorf("got %d requests, want %d", made(), backups)
+		}
+	})
+}
+
+func TestSlowPruneHoldsUpNoOtherStorageOrClient(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newPruneWorld(t, 40, 4*time.Second)
+		addBackups(w, 200, "local", 11)
+		other := addSavedMachine(w, 201, "local-lvm")
+		_, err := w.Sim.AddToken("terraform@pve!ci", pvesim.Token{Secret: "secret"})
+		sitetest.NoError(t, err)
+		allowPrunes(w, 100)
+		slow := pruneToOne(w, "tank")
+
+		pruneToOne(w, "local")
+		clocktest.Pass(15 * time.Second)
+		if left := oldBackups(w, "local"); left != 0 {
+			t.Errorf("got %d backups left on the quick storage, want none", left)
+		}
+
+		w.CallAs("terraform@pve!ci", w.Gateway, "DELETE", "/nodes/pve1/storage/tank/content/"+other.archive)
+		clocktest.Pass(2 * time.Minute)
+		if open, exit := len(w.Requests()), w.Task(slow); open != 1 || exit != "running" {
+			t.Errorf("got %d requests and the prune %q, want the other client's request during the prune", open, exit)
+		}
+	})
+}
+
+func TestPruneAsksPeopleBeyondLimitOfStandingOrder(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newPruneWorld(t, 25, time.Second)
+		allowPrunes(w, 10)
+
+		pruneToOne(w, "tank")
+		clocktest.Pass(5 * time.Minute)
+		if left, open := oldBackups(w, "tank"), len(w.Requests()); left != 15 || open != 15 {
+			t.Errorf("got %d backups left and %d requests, want 15 each", left, open)
+		}
+		w.WantSound()
+	})
+}
+
+func TestNoInTheMiddleStopsRestOfPrune(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for name, sayNo := range map[string]func(w *servicetest.World, upid string) error{
+		"void": func(w *servicetest.World, _ string) error {
+			all, _, err := w.Service.StandingDesk.List(w.T.Context())
+			if err == nil {
+				_, err = w.Service.StandingDesk.Void(w.T.Context(), "anna", all[0].Order.Nonce, "too many")
+			}
+			return err
+		},
+		"freeze": func(w *servicetest.World, _ string) error {
+			_, err := w.Service.StandingDesk.Freeze(w.T.Context(), "anna", "too many")
+			return err
+		},
+		"stop of the task": func(w *servicetest.World, upid string) error {
+			w.Call(w.Gateway, "DELETE", "/nodes/pve1/tasks/"+upid) // which is too late for some
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newPruneWorld(t, 30, time.Second)
+				allowPrunes(w, 100)
+				upid := pruneToOne(w, "tank")
+				passUntil(func() bool { return oldBackups(w, "tank") <= 22 })
+
+				sitetest.NoError(t, sayNo(w, upid))
+				sent := countEvents(w, op.TypeLaunching)
+				clocktest.Pass(5 * time.Minute)
+
+				if left := oldBackups(w, "tank"); left != 30-sent || left < 10 {
+					t.Errorf("got %d backups left, want all but the %d whose deletion was announced", left, sent)
+				}
+				w.WantSound()
+			})
+		})
+	}
+}
+
+func TestDeletionThatAwaitsItsTurnIsNotOverdue(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newPruneWorld(t, 30, 4*time.Second)
+		allowPrunes(w, 100)
+		upid := pruneToOne(w, "tank")
+		clocktest.Pass(2 * time.Minute)
+
+		var statuses []request.Status
+		for _, n := range orderedNonces(w) {
+			s, err := w.Service.Desk.Status(t.Context(), request.Caller{ReadsAll: true}, n)
+			sitetest.NoError(t, err)
+			statuses = append(statuses, s)
+		}
+
+		queued := func(s request.Status) bool { return s.WaitsFor == request.NeedQueue && s.ExpiresAt.IsZero() }
+		overdue := func(s request.Status) bool { return s.IsOverdue(time.Now()) }
+		if !slices.ContainsFunc(statuses, queued) || slices.ContainsFunc(statuses, overdue) {
+			t.Errorf("got %+v, want queued deletions, and none overdue", statuses)
+		}
+		wantMentioned(t, taskLog(w, upid), "waiting for its turn on the storage")
+	})
+}
+
+// orderedNonces returns the nonces of all calls at the gateway.
+func orderedNonces(w *servicetest.World) (all []op.Nonce) {
+	for e, err := range w.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+		sitetest.NoError(w.T, err)
+		event, _ := client.Decode(e.Type, e.Data)
+		if ordered, ok := event.(*client.Ordered); ok {
+			all = append(all, ordered.Nonce)
+		}
+	}
+	return all
+}
+
+func TestRequestsOfPruneShareOneLook(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newPruneWorld(t, 12, 100*time.Millisecond)
+		w.Calls.Take()
+
+		pruneToOne(w, "tank")
+		calls := w.Calls.Take()
+		lists, configs := countCalls(calls, "/storage/tank/content?"), countCalls(calls, "extractconfig")
+		if open := len(w.Requests()); open != 12 || lists != 1 || configs != 13 {
+			t.Errorf("got %d requests from %d lists and %d configurations, want 12 from one list and each backup's own", open, lists, configs)
+		}
+
+		// The next prune must see the backup that was made just before it.
+		newest, err := w.Sim.AddBackup(200, "tank")
+		sitetest.NoError(t, err)
+		pruneToOne(w, "tank")
+
+		open := w.Requests()
+		listsNewest := slices.ContainsFunc(open[0].Plan.Remains, func(i op.PlanItem) bool { return i.Name == newest.VolID })
+		if len(open) != 13 || !listsNewest {
+			t.Errorf("got %d requests, and in the last one %+v, want 13, and the newest backup", len(open), open[0].Plan.Remains)
+		}
+	})
+}
+
+func TestNoToBackupShowsAfterManyOtherNoes(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newBackupSite(t)
+		w.Conf.Limits.OpenRequestsPerCaller = 1000
+		w.Start()
+		deletionOf := func(volid string) request.Request {
+			return requestAtDesk(w, request.Spec{Reason: "old", Intent: op.Intent{Class: op.BackupDelete, Target: op.Target{Node: "pve1", Volume: volid}}})
+		}
+		needed := addBackups(w, 911, "local", 2)
+		other, err := w.Sim.AddBackup(911, "local")
+		sitetest.NoError(t, err)
+
+		for i, volid := range append([]string{needed}, slices.Repeat([]string{other.VolID}, request.MaxPage)...) {
+			_, err := w.Service.Desk.Withdraw(t.Context(), request.Caller{Name: "anna", Voids: true}, deletionOf(volid).Nonce, fmt.Sprint("no ", i))
+			sitetest.NoError(t, err)
+			clocktest.Pass(time.Second)
+		}
+
+		noes, err := w.Service.Desk.Objections(t.Context(), request.Caller{ReadsAll: true}, deletionOf(needed))
+		if err != nil || len(noes) != 1 || noes[0].Reason != "no 0" {
+			t.Errorf("got %+v and %v, want only the no to this backup", noes, err)
+		}
+	})
+}
