@@ -82,6 +82,8 @@ linters:
           msg: wait for what you wait for, with a timer that ctx can end
         - pattern: ^context\.(Background|TODO)$
           msg: take the caller's context
+        - pattern: ^os\.(Root\.)?Rename$
+          msg: write through internal/durable, which also syncs
         # These fields are older than an order's status, and can disagree with it.
         - pattern: ^(request\.(Request|Recycled)|requests\.(OpRequest|RecycledGuest)|notice\.waitingTarget)\.(State|Missing|RunsAt|DestroyedAt|IsOpen)$
           msg: readers decide by OrderStatus
@@ -265,6 +267,7 @@ linters:
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/bubbletest, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/durable/durabletest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/exampletb, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/golden, desc: for tests only}
@@ -282,6 +285,10 @@ linters:
       - path: ^(cmd|adapters)/|_test\.go$|/(clocktest|storetest|viewtest|standingtest|hosttest)/
         linters: [forbidigo]
         text: use of `(time|context)\.
+      # The one writer renames. Examples can't import it, and tests act as other programs do.
+      - path: ^(internal/durable|docs/examples)/|_test\.go$
+        linters: [forbidigo]
+        text: internal/durable
       # These compute, publish or test the fields that are older than an order's status.
       - path: ^(domain/request|domain/bin/keeper|adapters/httpapi/requests|cmd/writ/e2e)/|_test\.go$
         linters: [forbidigo]
@@ -298,7 +305,7 @@ linters:
         linters: [staticcheck]
         text: SA1019.*(leader|period|[Hh]istory)
       # Tests use their own files and random numbers.
-      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden)/
+      - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden|durabletest)/
         linters: [gosec]
       # Examples and commands call the address that their user gives them.
       - path: ^(docs/examples|cmd/writ/internal/apiclient)/

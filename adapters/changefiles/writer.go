@@ -16,6 +16,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // A writer appends to the newest file. It isn't safe for concurrent use.
@@ -133,22 +134,13 @@ func (w *writer) begin(today change.Position) error {
 		return err
 	}
 	// Without its folder's entry, a synced file could be lost.
-	if err := syncFolder(w.dir); err != nil {
+	if err := durable.Sync(w.dir); err != nil {
 		return errors.Join(err, file.Close())
 	}
 	w.file = file
 	w.end = next.first
 	w.day = next.day
 	return w.expire()
-}
-
-func syncFolder(dir string) error {
-	folder, err := os.Open(dir) //nolint:gosec // the operator's choice
-	if err != nil {
-		return err
-	}
-	defer folder.Close()
-	return folder.Sync()
 }
 
 func (w *writer) close() {
@@ -160,7 +152,7 @@ func (w *writer) close() {
 
 // open finds the end of the record.
 func (w *writer) open(now time.Time) error {
-	if err := os.MkdirAll(w.dir, 0o700); err != nil {
+	if err := durable.MakeOwnFolder(w.dir); err != nil {
 		return err
 	}
 	if w.opts.Lock != nil && w.release == nil { // two writers would overwrite each other's lines

@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -19,6 +19,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // A File implements [leader.MarkStore].
@@ -92,7 +93,7 @@ func parse(data []byte) (leader.Mark, error) {
 	return m, nil
 }
 
-// Keep implements [leader.MarkStore]. It replaces the file atomically.
+// Keep implements [leader.MarkStore]. It replaces the file atomically, and keeps its mode and owner.
 func (f File) Keep(_ context.Context, m leader.Mark) error {
 	data, err := json.Marshal(stored{
 		Version: 1, Ledger: string(m.Ledger), Position: uint64(m.Position), Event: hex.EncodeToString(m.Event[:]), At: m.At.UTC(),
@@ -103,38 +104,20 @@ func (f File) Keep(_ context.Context, m leader.Mark) error {
 	return f.replace(append(data, '\n'))
 }
 
-func (f File) replace(data []byte) (err error) {
+func (f File) replace(data []byte) error {
 	if old, err := os.Stat(f.path); err == nil && !old.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file, so it can't hold a mark", f.path) // root would replace /dev/null
 	}
 
-	dir := filepath.Dir(f.path)
-	tmp, err := os.CreateTemp(dir, "."+filepath.Base(f.path)+"-*")
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(tmp.Name()))
+	return durable.Replace(f.path, func(next *os.File) error {
+		if _, err := next.Write(data); err != nil {
+			return err
 		}
-	}()
 
-	_, err = tmp.Write(data)
-	if err == nil {
-		err = tmp.Sync()
-	}
-	if err = errors.Join(err, tmp.Close()); err != nil {
+		err := durable.Inherit(next, f.path)
+		if errors.Is(err, os.ErrPermission) || errors.Is(err, syscall.EINVAL) {
+			return nil // a container's root may be unable to give files away, and must still save the mark
+		}
 		return err
-	}
-
-	if err := os.Rename(tmp.Name(), f.path); err != nil {
-		return err
-	}
-
-	folder, err := os.Open(dir) //nolint:gosec // the folder is the operator's choice
-	if err != nil {
-		return nil // a power failure may restore the old file, which is harmless
-	}
-	defer folder.Close()
-	return folder.Sync()
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // A login is what writ login has stored for this user. Paths are absolute.
@@ -67,13 +67,10 @@ func (l *login) save() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := durable.MakeOwnFolder(filepath.Dir(path)); err != nil {
 		return "", err
 	}
-	if err := os.Chmod(path, 0o600); err != nil && !errors.Is(err, fs.ErrNotExist) { // Replace keeps the mode
-		return "", err
-	}
-	return path, files.Replace(path, append(text, '\n'))
+	return path, files.ReplaceWithMode(path, append(text, '\n'), 0o600)
 }
 
 // useLogin fills in what the command line leaves out. The token never goes to another address than its own.

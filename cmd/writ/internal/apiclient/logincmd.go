@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // Commands returns login and logout.
@@ -219,9 +218,9 @@ func newLogoutCmd(c *console.Console) *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			path, err := loginPath()
 			if err == nil {
-				err = os.Remove(path)
+				err = durable.Remove(path)
 			}
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err != nil {
 				return err
 			}
 			return c.Show(map[string]string{"file": path}, func(w io.Writer) {

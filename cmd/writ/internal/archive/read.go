@@ -41,7 +41,8 @@ func CheckBeginning(from io.Reader) error {
 	return err
 }
 
-// Unpack is Check, and also writes LedgerFolder and ChangesFolder into a folder. After an error they are incomplete.
+// Unpack is Check, and also writes LedgerFolder and ChangesFolder into a folder. After an error they are incomplete. It syncs
+// nothing, so move them to their places with package durable.
 func Unpack(ctx context.Context, r io.Reader, into string) (*Backup, error) {
 	root, err := os.OpenRoot(into)
 	if err != nil {
@@ -56,7 +57,7 @@ func Unpack(ctx context.Context, r io.Reader, into string) (*Backup, error) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(copyBytes(ctx, f, content, size), f.Sync(), f.Close())
+		return errors.Join(copyBytes(ctx, f, content, size), f.Close())
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // gatewayClientsFile is the default of serve.proxmox_clients_file.
@@ -128,10 +129,10 @@ func (c *Config) ReadGatewayClients() (*GatewayClients, error) {
 	return &f, err
 }
 
-// ChangeGatewayClients changes the file under a lock. An error leaves it unchanged.
+// ChangeGatewayClients changes the file as [Config.ChangeTokens] does.
 func (c *Config) ChangeGatewayClients(change func(*GatewayClients) error, before ...func() error) error {
 	path := c.Serve.ProxmoxClientsFile
-	unlock, err := files.LockFolder(filepath.Dir(path))
+	unlock, err := durable.LockFolder(filepath.Dir(path))
 	if err != nil {
 		return fmt.Errorf("change %s: %w", path, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // A TokensFile is the file that writ token maintains.
@@ -98,9 +99,10 @@ func LoadWithTokensFile(path string) (*Config, error) {
 }
 
 // ChangeTokens changes the tokens file under a lock, so that concurrent changes don't restore
-// revoked tokens. An error leaves it unchanged. The steps run last, before the change takes effect.
+// revoked tokens. An error leaves it unchanged, except for [durable.ErrUnsynced]. The steps run last, before the change
+// takes effect.
 func (c *Config) ChangeTokens(change func(*TokensFile) error, before ...func() error) error {
-	unlock, err := files.LockFolder(filepath.Dir(c.TokensFile))
+	unlock, err := durable.LockFolder(filepath.Dir(c.TokensFile))
 	if err != nil {
 		return fmt.Errorf("change %s: %w", c.TokensFile, err)
 	}

@@ -9,19 +9,6 @@ import (
 	"syscall"
 )
 
-// LockFolder waits for the folder's lock and holds it until unlock is called or the process ends.
-func LockFolder(dir string) (unlock func(), err error) {
-	f, err := os.Open(dir) //nolint:gosec // the path is the operator's
-	if err != nil {
-		return nil, Error("lock", dir, err)
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
-		_ = f.Close()
-		return nil, Error("lock", dir, err)
-	}
-	return func() { _ = f.Close() }, nil // releases the lock
-}
-
 // TryLock locks a file, creating it if necessary, until release is called or the process ends. It
 // fails if another process holds the lock.
 func TryLock(name string) (release func(), err error) {

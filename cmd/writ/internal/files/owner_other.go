@@ -2,19 +2,9 @@
 
 package files
 
-import (
-	"io/fs"
-	"os"
-)
-
-func belongTo(*os.File, fs.FileInfo) error { return nil }
+import "io/fs"
 
 func readableBy(fs.FileInfo, fs.FileInfo) bool { return true }
-
-func giveTo(string, fs.FileInfo) error { return nil }
-
-// GiveToOwnerOf does nothing where the service doesn't run.
-func GiveToOwnerOf(string, ...string) error { return nil }
 
 // CheckOnlyRootWrites does nothing where the service doesn't run.
 func CheckOnlyRootWrites(...string) error { return nil }

@@ -10,16 +10,6 @@ import (
 	"syscall"
 )
 
-// belongTo sets the owner of a file that root has created. The service runs as its own user and must be able
-// to read the file.
-func belongTo(f *os.File, owner fs.FileInfo) error {
-	s, ok := owner.Sys().(*syscall.Stat_t)
-	if !ok || os.Geteuid() != 0 {
-		return nil
-	}
-	return f.Chown(int(s.Uid), int(s.Gid))
-}
-
 // readableBy reports whether the owner of one file may read another.
 func readableBy(reader, file fs.FileInfo) bool {
 	r, ok := reader.Sys().(*syscall.Stat_t)
@@ -68,46 +58,6 @@ func CheckOnlyRootWrites(paths ...string) error {
 			if s.Uid != 0 || othersCanWrite {
 				return fmt.Errorf("another user than root can change %s", path)
 			}
-		}
-	}
-	return nil
-}
-
-// giveTo is like belongTo, but takes a path. It doesn't follow links, which other users of the folder could have created.
-func giveTo(path string, owner fs.FileInfo) error {
-	s, ok := owner.Sys().(*syscall.Stat_t)
-	if !ok || os.Geteuid() != 0 {
-		return nil
-	}
-	return os.Lchown(path, int(s.Uid), int(s.Gid))
-}
-
-// GiveToOwnerOf makes a folder's owner the owner of what root has created in it, recursively.
-func GiveToOwnerOf(folder string, made ...string) error {
-	info, err := os.Stat(folder)
-	if err != nil {
-		return Error("look at", folder, err)
-	}
-	s, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || os.Geteuid() != 0 {
-		return nil
-	}
-
-	root, err := os.OpenRoot(folder) // doesn't follow links out of the folder
-	if err != nil {
-		return Error("open", folder, err)
-	}
-	defer root.Close()
-
-	for _, name := range made {
-		err := fs.WalkDir(root.FS(), name, func(path string, _ fs.DirEntry, err error) error {
-			if err == nil {
-				err = root.Lchown(path, int(s.Uid), int(s.Gid))
-			}
-			return err
-		})
-		if err != nil {
-			return Error("give to the folder's owner", filepath.Join(folder, name), err)
 		}
 	}
 	return nil

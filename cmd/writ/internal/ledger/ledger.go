@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/restore"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // A Ledger is an open event store.
@@ -207,15 +207,20 @@ func createWithin(ctx context.Context, timeout time.Duration, o esdb.Options, id
 // CreateEmbedded creates an empty ledger and its high-water mark. The folder is private, because
 // the ledger contains complete writs.
 func CreateEmbedded(dir, highWater string, id eventstore.LedgerID) error {
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	err := durable.CreateFolder(dir, func(folder string) error {
+		if err := pebblestore.Create(folder, id, pebblestore.Options{}); err != nil {
+			return err
+		}
+		return markEmpty(context.Background(), highWater, id) // before the ledger has its name, so that it never lacks a mark
+	})
+	if err != nil {
 		return files.Error("make", dir, err)
 	}
-	if err := pebblestore.Create(dir, id, pebblestore.Options{}); err != nil {
-		return err
-	}
-	return files.SameOwner(highWater, func() error {
-		return highwater.At(highWater).Keep(context.Background(), leader.Mark{Ledger: id, At: clock.System{}.Now()})
-	})
+	return nil
+}
+
+func markEmpty(ctx context.Context, highWater string, id eventstore.LedgerID) error {
+	return highwater.At(highWater).Keep(ctx, leader.Mark{Ledger: id, At: clock.System{}.Now()})
 }
 
 // UnknownAttempts returns the attempts that the host remembers and the ledger has never announced.

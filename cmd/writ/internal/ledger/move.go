@@ -127,7 +127,7 @@ func MarkEnd(ctx context.Context, l *Ledger, path string) error {
 		}
 		mark.Position, mark.Event = e.Position, e.ID
 	}
-	return files.SameOwner(path, func() error { return highwater.At(path).Keep(ctx, mark) })
+	return highwater.At(path).Keep(ctx, mark)
 }
 
 var backupName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)

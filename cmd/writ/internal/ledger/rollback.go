@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/feature"
@@ -92,9 +91,8 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 		}
 	}
 
-	return c.Agent + "/" + accepted.Audience, files.SameOwner(c.Store.HighWater, func() error {
-		return leader.AcceptRollback(ctx, l, highwater.At(c.Store.HighWater), c.Agent, accepted)
-	})
+	err := leader.AcceptRollback(ctx, l, highwater.At(c.Store.HighWater), c.Agent, accepted)
+	return c.Agent + "/" + accepted.Audience, err
 }
 
 // RevokeTokensOfRemoved revokes the tokens that an older copy has brought back for people who were removed since. The policy file

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // IsUnfinished reports whether a store was refused because a move to it hasn't finished.
@@ -52,8 +51,11 @@ func FindTarget(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledge
 // CreateTarget creates and opens an unfinished ledger. It writes no high-water mark, because the source may use the same file.
 func CreateTarget(ctx context.Context, c *config.Config, id eventstore.LedgerID, log *slog.Logger) (*Ledger, error) {
 	if !c.Store.Remote() {
-		if err := createTargetFolder(filepath.Clean(c.Store.Embedded.Path), id); err != nil {
-			return nil, err
+		err := durable.CreateFolder(c.Store.Embedded.Path, func(folder string) error {
+			return pebblestore.Create(folder, id, pebblestore.Options{Unfinished: true})
+		})
+		if err != nil {
+			return nil, files.Error("make", c.Store.Embedded.Path, err)
 		}
 		return OpenUnfinished(ctx, c, log)
 	}
@@ -67,39 +69,6 @@ func CreateTarget(ctx context.Context, c *config.Config, id eventstore.LedgerID,
 		return nil, err
 	}
 	return OpenUnfinished(ctx, c, log)
-}
-
-// createTargetFolder creates the ledger under a temporary name. Otherwise a crash could leave a folder that is neither empty nor a
-// ledger, and the move couldn't be repeated.
-func createTargetFolder(dir string, id eventstore.LedgerID) error {
-	parent, name := filepath.Dir(dir), "."+filepath.Base(dir)+".creating"
-	folder, err := os.Open(parent) //nolint:gosec // the folder is the operator's choice
-	if err != nil {
-		return files.Error("make", dir, err)
-	}
-	defer folder.Close()
-
-	unlock, err := files.LockFolder(parent)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-
-	temporary := filepath.Join(parent, name)
-	if err := os.RemoveAll(temporary); err != nil { // left by a crash, and without events
-		return err
-	}
-	if err := pebblestore.Create(temporary, id, pebblestore.Options{Unfinished: true}); err != nil {
-		return err
-	}
-	if err := files.GiveToOwnerOf(parent, name); err != nil {
-		return err
-	}
-
-	if err := os.Rename(temporary, dir); err != nil {
-		return err
-	}
-	return folder.Sync() // the name must be durable before the first event is
 }
 
 // CheckTarget returns an error if Move would refuse a target. It writes nothing. target is nil if it has yet to be created.

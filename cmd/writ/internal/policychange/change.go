@@ -39,11 +39,18 @@ type Change struct {
 
 // Open begins a change of a configuration's policy, whether or not its service is running.
 func Open(ctx context.Context, conf *config.Config, o Options) (*Change, error) {
+	before, _ := files.Read(conf.Policy.Path, files.MaxYAMLBytes) // open reports the error
 	inForce, service, unknown := readInForce(ctx, conf, o.Service)
 	c, err := open(conf.Policy.Path, inForce, unknown, o)
 	if err != nil {
 		return nil, err
 	}
+
+	// Other commands may have put a newer policy in force meanwhile. Their file would then pass for a draft, and be moved aside.
+	if c.replaces && !bytes.Equal(before, c.onDisk) {
+		return nil, files.ChangedError(c.Path)
+	}
+
 	c.service, c.shared = service, conf.Store.Remote()
 	return c, nil
 }
@@ -140,8 +147,15 @@ func (c *Change) Write() error {
 	if err := c.Check(); err != nil {
 		return err
 	}
+
+	unlock, err := files.Lock(c.Path) // otherwise another command could write between the comparison and the replacement
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
 	if now, _ := files.Read(c.Path, files.MaxYAMLBytes); !bytes.Equal(now, c.onDisk) {
-		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", c.Path)
+		return files.ChangedError(c.Path)
 	}
 	if err := errors.Join(c.noteAgreed(), c.noteRetired(clock.System{}.Now())); err != nil {
 		return err

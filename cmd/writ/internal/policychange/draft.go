@@ -132,16 +132,15 @@ func (c *Change) noteAgreed() error {
 	if err := files.MakeFolder(config.PolicyVersions(c.Path)); err != nil {
 		return err
 	}
-	base, _ := config.ParsePolicy(c.Path, []byte(c.Before)) // Against has parsed it
-	serial := c.inForce.Serial()
-	if err := files.Replace(agreedPath(c.Path), []byte(agreedText(serial, base.Document)+agreedText(serial, c.Document()))); err != nil {
-		return err
-	}
+
 	// The service's user reads the note at its start. If the note is unreadable, the service may refuse to load the policy file, and
 	// writ status says so.
 	if folder := files.Stat(config.PolicyVersions(c.Path)); folder != nil {
 		_ = os.Chmod(config.PolicyVersions(c.Path), folder.Mode()|0o011)
 	}
-	_ = os.Chmod(agreedPath(c.Path), 0o644) //nolint:gosec // it only has digests
-	return nil
+
+	base, _ := config.ParsePolicy(c.Path, []byte(c.Before)) // Against has parsed it
+	serial := c.inForce.Serial()
+	note := agreedText(serial, base.Document) + agreedText(serial, c.Document())
+	return files.ReplaceWithMode(agreedPath(c.Path), []byte(note), 0o644) // it only has digests
 }

@@ -3,7 +3,6 @@ package policychange
 import (
 	"encoding/json"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // A retirement that the service hasn't loaded yet is only in the file. If that file is later moved aside as a draft, the key would be
@@ -64,7 +64,7 @@ func (c *Change) noteRetired(now time.Time) error {
 
 // forgetRetired runs when the service has loaded the file.
 func forgetRetired(policy string) {
-	_ = os.Remove(retiredPath(policy)) // a retirement that is in force changes nothing
+	_ = durable.Remove(retiredPath(policy)) // a retirement that is in force changes nothing
 }
 
 // withRetirements returns the text of the policy in force, with the noted keys revoked. It leaves out a key that people have made

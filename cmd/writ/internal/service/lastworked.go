@@ -29,7 +29,8 @@ func (s *heartbeatFile) last() time.Time {
 	return at
 }
 
-// touch updates the file, at most once a minute.
+// touch updates the file, at most once a minute. It writes in place and doesn't sync: losing the time is harmless, the desk
+// must not wait for the disk, and this also works on a full one.
 func (s *heartbeatFile) touch(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

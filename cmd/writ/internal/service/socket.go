@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // startSocket serves the HTTP interface on the socket.
@@ -58,7 +59,7 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 		return nil, err
 	}
 	if err = os.Chmod(made, 0o600); err == nil {
-		err = os.Rename(made, path)
+		err = durable.Rename(made, path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/internal/durable"
 	"github.com/writ-pve/writ/internal/textfile"
 )
 
@@ -189,7 +190,7 @@ func clusterFolder(dir string) (string, error) {
 	if dir == "" {
 		return os.MkdirTemp("", "writ-pvesim-")
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MakeOwnFolder(dir); err != nil {
 		return "", files.Error("make folder", dir, err)
 	}
 	return filepath.Abs(dir)

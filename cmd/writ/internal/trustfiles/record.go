@@ -32,8 +32,5 @@ func WriteRecord(path string, r hosttrust.Record) error {
 	if files.Holds(path, string(text)) {
 		return nil
 	}
-	if err := files.Replace(path, text); err != nil {
-		return err
-	}
-	return os.Chmod(path, 0o644) //nolint:gosec // it holds no secret
+	return files.ReplaceWithMode(path, text, 0o644)
 }

@@ -96,8 +96,15 @@ func (d *Draft) Write() error {
 	if d.Err != nil || !d.Changed() {
 		return d.Err
 	}
+
+	unlock, err := files.Lock(d.Path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
 	if !files.Holds(d.Path, d.Before) {
-		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", d.Path)
+		return files.ChangedError(d.Path)
 	}
 	file, err := filepath.EvalSymlinks(d.Path)
 	if err == nil {

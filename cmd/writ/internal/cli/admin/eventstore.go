@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 type eventstoreFlags struct {
@@ -148,7 +149,7 @@ func (f eventstoreFlags) createLedger(o pebblestore.Options) error {
 	_, _ = rand.Read(id[:])
 	ledger := eventstore.LedgerID(hex.EncodeToString(id[:]))
 	// Private. The store checks that it is empty.
-	if err := os.MkdirAll(f.store, 0o700); err != nil {
+	if err := durable.MakeOwnFolder(f.store); err != nil {
 		return files.Error("make", f.store, err)
 	}
 	if f.importFile != "" {

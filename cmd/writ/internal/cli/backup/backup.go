@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // standardStream in place of a file name means standard input or output.
@@ -201,7 +202,7 @@ func (a *app) copyLedger(ctx context.Context, c *config.Config) (made record.Bac
 	if err := files.MakeFolder(c.Store.Backups); err != nil {
 		return made, nil, err
 	}
-	unlock, err := files.LockFolder(c.Store.Backups)
+	unlock, err := durable.LockFolder(c.Store.Backups)
 	if err != nil {
 		return made, nil, err
 	}
@@ -209,7 +210,7 @@ func (a *app) copyLedger(ctx context.Context, c *config.Config) (made record.Bac
 	path := filepath.Join(c.Store.Backups, packingName)
 	remove = func() error {
 		defer unlock()
-		return os.RemoveAll(path)
+		return durable.RemoveFolder(path)
 	}
 
 	if !a.JSON {
@@ -219,7 +220,7 @@ func (a *app) copyLedger(ctx context.Context, c *config.Config) (made record.Bac
 	if serviceListens(ctx, c) {
 		copyOf = copyOfRunning
 	}
-	if err = os.RemoveAll(path); err == nil { // left by a backup that was killed
+	if err = durable.RemoveFolder(path); err == nil { // left by a backup that was killed
 		made, err = copyOf(ctx, c)
 	}
 	if err != nil {
@@ -257,27 +258,17 @@ func copyOfRunning(ctx context.Context, c *config.Config) (made record.BackupMad
 
 // writeBackupFile writes a private file and reads it back. The file gets its final name only once it is complete.
 func (a *app) writeBackupFile(ctx context.Context, path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".writ-backup-*") // mode 0600
+	var badContent error
+	err := durable.Create(path, 0o600, func(f *os.File) error {
+		badContent = writeAndCheck(ctx, f, write)
+		return badContent
+	})
+	if badContent != nil {
+		return fmt.Errorf("write %s: %w", path, badContent)
+	}
 	if err != nil {
-		return files.Error("write", path, err)
+		return files.WriteError(path, err)
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it is gone after the rename
-	defer f.Close()
-
-	if err := errors.Join(write(f), f.Sync()); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if _, err := archive.Check(ctx, fromStart(f)); err != nil {
-		return fmt.Errorf("read %s back: %w", path, err)
-	}
-
-	if err := files.CheckNew(path); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return files.Error("write", path, err)
-	}
-	_ = syncFolder(filepath.Dir(path)) // network shares may not support it
 
 	if info := files.Stat(path); info != nil && info.Mode().Perm()&0o077 != 0 {
 		a.Say("Warning: that file system lets other users read %s. Move the file, or restrict the mount.", path)
@@ -285,15 +276,17 @@ func (a *app) writeBackupFile(ctx context.Context, path string, write func(io.Wr
 	return nil
 }
 
-func fromStart(f *os.File) io.Reader { return io.NewSectionReader(f, 0, 1<<62) }
-
-func syncFolder(path string) error {
-	folder, err := os.Open(path) //nolint:gosec // the path is the operator's
-	if err != nil {
+func writeAndCheck(ctx context.Context, f *os.File, write func(io.Writer) error) error {
+	if err := write(f); err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	if _, err := archive.Check(ctx, fromStart(f)); err != nil {
+		return fmt.Errorf("read it back: %w", err)
+	}
+	return nil
 }
+
+func fromStart(f *os.File) io.Reader { return io.NewSectionReader(f, 0, 1<<62) }
 
 func (r backupResult) text(w io.Writer) {
 	name := r.File

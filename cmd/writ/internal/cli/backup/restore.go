@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/restore"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 const restoreLong = `Restores writ from a file of writ backup, after its machine or disk was lost. Install writ first,
@@ -193,7 +194,7 @@ func (r *restoration) lockWorkFolder() (release func(), err error) {
 	return func() {
 		_ = r.removeUnpacked() // the next restore also does that
 		if !r.hasPlacedFiles() || r.result.Restored {
-			_ = os.RemoveAll(r.work)
+			_ = durable.RemoveFolder(r.work)
 		}
 		unlock()
 	}, nil
@@ -202,7 +203,7 @@ func (r *restoration) lockWorkFolder() (release func(), err error) {
 func (r *restoration) unpacked(folder string) string { return filepath.Join(r.work, folder) }
 
 func (r *restoration) removeUnpacked() error {
-	return errors.Join(os.RemoveAll(r.unpacked(archive.LedgerFolder)), os.RemoveAll(r.unpacked(archive.ChangesFolder)))
+	return errors.Join(durable.RemoveFolder(r.unpacked(archive.LedgerFolder)), durable.RemoveFolder(r.unpacked(archive.ChangesFolder)))
 }
 
 // prepare does everything except moving the ledger into its place.

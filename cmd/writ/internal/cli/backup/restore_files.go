@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // Root restores a file that others may have changed. So it only writes files that the configuration names and versions of the
@@ -188,24 +189,17 @@ func (r *restoration) place(p placement) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(p.to), ".writ-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it is gone after the rename
-
-	_, err = f.Write(p.Data)
-	if err == nil && os.Geteuid() == 0 {
-		err = f.Chown(p.Owner(service))
-	}
-	if err := errors.Join(err, f.Chmod(p.Mode), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-
-	if err := os.Rename(f.Name(), p.to); err != nil {
-		return err
-	}
-	return syncFolder(filepath.Dir(p.to))
+	return durable.Replace(p.to, func(f *os.File) error {
+		if _, err := f.Write(p.Data); err != nil {
+			return err
+		}
+		if os.Geteuid() == 0 {
+			if err := f.Chown(p.Owner(service)); err != nil {
+				return err
+			}
+		}
+		return durable.SetMode(f, p.Mode)
+	})
 }
 
 // setAside keeps a file that differs from the backup's. It may be newer, and show which keys were revoked since.
@@ -228,7 +222,7 @@ func (r *restoration) setAside(p placement) error {
 		aside = fmt.Sprintf("%s.before-restore-%d", p.to, n)
 	}
 	r.Say("Warning: %s differs from the backup, and may be newer. It is kept as %s.", p.to, aside)
-	return os.Rename(p.to, aside)
+	return durable.Move(p.to, aside)
 }
 
 // moveChanges puts the gateway's changes into their place, unless some are there.
@@ -241,7 +235,7 @@ func (r *restoration) moveChanges() error {
 		r.Say("The changes in %s stay as they are.", to)
 		return nil
 	}
-	if !r.mayWrite(to) || os.Rename(from, to) != nil { // such as on another disk
+	if !r.mayWrite(to) || durable.Move(from, to) != nil { // such as on another disk
 		r.warn("the gateway's changes were not restored. Unpack the backup's folder %s into %s", archive.ChangesFolder, to)
 	}
 	return nil

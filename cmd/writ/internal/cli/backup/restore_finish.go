@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
@@ -11,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // finish moves the ledger into its place, and starts the service.
@@ -30,14 +30,14 @@ func (r *restoration) finish(ctx context.Context) error {
 		}
 	}
 
-	if err := os.Rename(r.unpacked(archive.LedgerFolder), r.conf.Store.Embedded.Path); err != nil { // fails if a ledger has appeared
+	err := durable.Move(r.unpacked(archive.LedgerFolder), r.conf.Store.Embedded.Path) // fails if a ledger has appeared
+	if err != nil && !errors.Is(err, durable.ErrUnsynced) {
 		return err
 	}
 	r.result.Restored = true
 	r.result.Ledger = r.backup.Ledger
 	r.result.MadeAt = r.backup.MadeAt
 
-	err := syncFolder(r.state)
 	switch {
 	case err != nil:
 	case inSystemd:

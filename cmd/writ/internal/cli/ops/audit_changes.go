@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/internal/durable"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -116,20 +117,22 @@ func changesOfExport(export string) (changes, error) {
 
 // exportChanges writes the changes that passed the gateway, if there are any. It replaces what an interrupted export has left.
 func exportChanges(ctx context.Context, from changes, out string) error {
-	f, err := os.OpenFile(out, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) //nolint:gosec // the person names the file
+	err := durable.Replace(out, func(f *os.File) error {
+		if err := from(ctx, f); err != nil {
+			return err
+		}
+		if info, err := f.Stat(); err != nil || info.Size() > 0 {
+			return err
+		}
+		return errNoChanges
+	})
+	if errors.Is(err, errNoChanges) {
+		err = durable.Remove(out)
+	}
 	if err != nil {
-		return files.Error("write", out, err)
-	}
-	err = from(ctx, f)
-	if err == nil {
-		err = f.Sync()
-	}
-	info, unknown := f.Stat()
-	if err = errors.Join(err, unknown, f.Close()); err != nil {
 		return fmt.Errorf("export the changes that passed the gateway: %w; the same command resumes", err)
-	}
-	if info.Size() == 0 {
-		return os.Remove(out)
 	}
 	return nil
 }
+
+var errNoChanges = errors.New("no change has passed the gateway")

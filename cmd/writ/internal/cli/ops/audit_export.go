@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/durable"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -209,7 +210,7 @@ func exportToFile(
 		}
 	}
 	if err == nil {
-		err = f.Sync()
+		err = f.Sync() // Move can't do that on Windows
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return manifest, fmt.Errorf("%s: %w", part, err)
@@ -220,10 +221,7 @@ func exportToFile(
 	if err := finish(); err != nil {
 		return manifest, err
 	}
-	if err := os.Rename(part, out); err != nil {
-		return manifest, files.Error("write", out, err)
-	}
-	return manifest, nil
+	return manifest, files.WriteError(out, durable.Move(part, out))
 }
 
 // A truncatingWriter truncates a file before the first write. So the file stays unchanged if the

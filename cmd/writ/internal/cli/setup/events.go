@@ -186,7 +186,7 @@ func (g *guide) connectionString() (string, error) {
 		return "", err
 	}
 	if authority := pemText("CERTIFICATE", pair.Certificate[len(pair.Certificate)-1]); !files.Holds(path, authority) {
-		err = errors.Join(files.Replace(path, []byte(authority)), os.Chmod(path, 0o644)) //nolint:gosec // it is public
+		err = files.ReplaceWithMode(path, []byte(authority), 0o644) // it is public
 	}
 	u.RawQuery += "&tlsCAFile=" + (&url.URL{Path: path}).EscapedPath()
 	return u.String(), err

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // This file carries out what the user has agreed to, and reports the result.
@@ -56,7 +57,7 @@ func (g *guide) writeFiles() (err error) {
 	}
 	if r := g.route; r != nil && r.source == nil && !files.Missing(filepath.Join(folder, pagecert.SourceName)) {
 		source, copied := filepath.Join(folder, pagecert.SourceName), filepath.Join(folder, pagecert.CopyName)
-		if err := errors.Join(os.Remove(source), os.Remove(copied)); err != nil {
+		if err := errors.Join(durable.Remove(copied), durable.Remove(source)); err != nil { // the source marks the copy as setup's
 			return err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -18,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // initialize creates the ledger, configuration and policy.
@@ -137,7 +137,7 @@ func (in *initializer) findHost(ctx context.Context, say func(format string, arg
 
 func (in *initializer) makeFolders() error {
 	for _, dir := range []string{in.configDir, in.stateDir} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := durable.MakeOwnFolder(dir); err != nil {
 			return files.Error("make", dir, err)
 		}
 	}

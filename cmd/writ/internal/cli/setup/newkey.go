@@ -88,15 +88,11 @@ func (k *newKey) signer() (signedop.Signer, error) {
 
 // write creates both files of the key. Behind sudo, they belong to the user.
 func (k *newKey) write(person string) error {
-	folder, name := filepath.Dir(k.path), filepath.Base(k.path)
-	if err := files.MakeFolder(folder); err != nil {
+	if err := files.MakeFolder(filepath.Dir(k.path)); err != nil {
 		return err
 	}
 	if err := writfile.WritePrivateKey(k.path, k.private, person, k.passphrase); err != nil {
 		return err
 	}
-	if err := files.WriteNew(k.path+".pub", []byte(k.line+"\n"), 0o644); err != nil {
-		return err
-	}
-	return files.GiveToOwnerOf(folder, name, name+".pub")
+	return files.WriteNew(k.path+".pub", []byte(k.line+"\n"), 0o644)
 }

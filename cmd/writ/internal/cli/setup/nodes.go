@@ -16,10 +16,10 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hostchoice"
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/systemd"
+	"github.com/writ-pve/writ/cmd/writ/internal/yamledit"
 )
 
 // setupNodes records the nodes' addresses, and which certificates they may show.
@@ -151,21 +151,20 @@ func addressByName(base string, n *api.NodeStatus) string {
 // writeNodes changes what the configuration says of nodes and certificates, if it is as writ has
 // written it.
 func (a *app) writeNodes(path string, before, after config.Proxmox) error {
-	data, err := files.Read(path, files.MaxYAMLBytes)
+	d, err := yamledit.Read(path)
 	if err != nil {
 		return err
 	}
-	text := string(data)
 	nodes := func(p config.Proxmox) string { return nodesSection(p.Nodes) }
 	for _, section := range []func(config.Proxmox) string{nodes, certificateSection} {
-		if section(before) != section(after) && !strings.Contains(text, section(before)) {
+		if section(before) != section(after) && !strings.Contains(d.Text, section(before)) {
 			a.Say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n",
 				path, nodesSection(after.Nodes), certificateSection(after))
 			return nil
 		}
-		text = strings.Replace(text, section(before), section(after), 1)
+		d.Text = strings.Replace(d.Text, section(before), section(after), 1)
 	}
-	if err := files.Replace(path, []byte(text)); err != nil {
+	if err := d.Write(); err != nil {
 		return err
 	}
 	a.Say("Put the addresses of %s into %s.", strings.Join(slices.Sorted(maps.Keys(after.Nodes)), ", "), path)

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/internal/durable"
 )
 
 // undo removes what setup made on the host for this ledger: users, tokens, roles, and the guest for the first order. It
@@ -103,7 +104,7 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	}
 	for path, made := range madeBySetup {
 		if made && !files.Missing(path) {
-			err = errors.Join(err, os.Remove(path)) // the host no longer accepts what it holds
+			err = errors.Join(err, durable.Remove(path)) // the host no longer accepts what it holds
 		}
 	}
 	a.Say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")

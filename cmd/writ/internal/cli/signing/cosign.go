@@ -1,6 +1,7 @@
 package signing
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +109,7 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 	}
 
 	if f.out == "" {
-		err = files.Replace(path, signed)
+		err = replaceSigned(path, file.Raw, signed)
 		f.out = path
 	} else {
 		err = files.WriteNew(f.out, signed, 0o600)
@@ -163,15 +164,42 @@ func (a *app) cosignTogether(ctx context.Context, paths []string, f cosignFlags)
 	}
 
 	signed, err := f.AddToAll(ctx, a.Console, writs)
+	if errors.Is(err, signedop.ErrAlreadySigned) {
+		return fmt.Errorf("%w; leave out the writs that you have signed", err)
+	}
 	if err != nil {
 		return err
 	}
 	for i, path := range paths {
-		if err := files.Replace(path, signed[i]); err != nil {
+		err := replaceSigned(path, writs[i], signed[i])
+		if err != nil && i > 0 {
+			return fmt.Errorf("%w. Leave out the writs that have your signature by now: %s", err, files.ShellWords(paths[:i]))
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return a.Show(res, func(w io.Writer) { fmt.Fprintf(w, "%d writs: signature added.\n", len(paths)) })
+}
+
+// replaceSigned replaces a file unless it has changed since it was shown. Otherwise another person's signature would be lost.
+func replaceSigned(path string, shown, signed []byte) error {
+	unlock, err := files.Lock(path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	if info := files.Stat(path); info != nil && info.Mode().IsRegular() { // a pipe can't be read again, and Replace rejects it
+		now, err := writfile.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(now.Raw, shown) {
+			return files.ChangedError(path)
+		}
+	}
+	return files.Replace(path, signed)
 }
 
 func cosignTitle(f *writfile.File) string {
