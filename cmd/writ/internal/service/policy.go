@@ -14,7 +14,7 @@ import (
 )
 
 // ReloadPolicy reads the policy file and puts it in force. After an error the old policy stays in
-// force.
+// force, unless ctx has ended: that only ends the wait.
 func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
 	return s.ReloadPolicyFile(ctx, op.Digest{})
 }
@@ -25,7 +25,36 @@ func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate
 	if lead := s.Engine.Leadership(); !lead.Leads {
 		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.DescribeLeader())
 	}
-	return policyFile{s}.enforcePolicy(ctx, source)
+
+	// A caller that leaves must not end the append. The policy would be on record but not in force, and nothing could run.
+	recording, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var policy *gate.Policy
+	ended := make(chan error, 1)
+	go func() {
+		defer stop()
+		s.reloading.Lock() // otherwise a slow reload could record its file after a newer one
+		defer s.reloading.Unlock()
+
+		err := ctx.Err()
+		if err == nil {
+			policy, err = policyFile{s}.enforcePolicy(recording, source)
+		}
+		ended <- err
+	}()
+	go func() {
+		select {
+		case <-s.engineStopped:
+			stop()
+		case <-recording.Done():
+		}
+	}()
+
+	select {
+	case err := <-ended:
+		return policy, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("the policy may still come into force: %w", ctx.Err())
+	}
 }
 
 // A policyFile puts the configured file in force.

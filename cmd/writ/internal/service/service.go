@@ -101,6 +101,8 @@ type Service struct {
 	alarms           *alarms
 	engineStopped    chan struct{} // closed once the engine has drained
 
+	reloading sync.Mutex // held from reading the policy file to putting it in force
+
 	protectionCheckedAt atomic.Pointer[time.Time] // see look.unprotected
 	restoredAfter       sync.Map                  // the nonces of failed ops; see look.isRestored
 }
