@@ -14,12 +14,14 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 type acceptFlags struct {
@@ -110,30 +112,8 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 
-	warnings, err := policychange.RestoreVetoes(c.Policy.Path, since, a.Now())
-	if err != nil {
+	if done.Audience, err = a.acceptCopy(ctx, store, c, f.reason, since, unfinished); err != nil {
 		return err
-	}
-	console.PrintWarnings(a.Err, warnings)
-
-	if err := ledger.RevokeTokensOfRemoved(ctx, store, c, since, a.Now()); err != nil {
-		return err
-	}
-	if err := service.DeleteViews(c.Store.Views); err != nil {
-		return err
-	}
-
-	if unfinished {
-		if err := notice.SkipToEnd(ctx, store, clock.System{}); err != nil {
-			return err
-		}
-	}
-	if done.Audience, err = ledger.AcceptRollback(ctx, store, c, f.reason, since); err != nil {
-		return err
-	}
-	// Only now that earlier writs are void may a service open an unfinished copy.
-	if err := store.Finish(ctx); err != nil {
-		return fmt.Errorf("the copy may still count as unfinished, so repeat this command: %w", err)
 	}
 
 	return a.Show(done, func(w io.Writer) {
@@ -143,4 +123,49 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			"without --config, give --audience %s\n", done.Audience, done.Was, done.Audience)
 		fmt.Fprintln(w, "\n"+ledger.TellSubscribers)
 	})
+}
+
+// acceptCopy makes a copy the valid one, and returns its new audience. It can be repeated after each step.
+func (a *app) acceptCopy(
+	ctx context.Context, store *ledger.Ledger, c *config.Config, reason string, since restore.Comparison, unfinished bool,
+) (audience string, _ error) {
+	if err := checkViewsAreFree(ctx, c.Store.Views); err != nil {
+		return "", err
+	}
+
+	warnings, err := policychange.RestoreVetoes(c.Policy.Path, since, a.Now())
+	if err != nil {
+		return "", err
+	}
+	console.PrintWarnings(a.Err, warnings)
+
+	if err := ledger.RevokeTokensOfRemoved(ctx, store, c, since, a.Now()); err != nil {
+		return "", err
+	}
+	if unfinished {
+		if err := notice.SkipToEnd(ctx, store, clock.System{}); err != nil {
+			return "", err
+		}
+	}
+	if audience, err = ledger.AcceptRollback(ctx, store, c, reason, since); err != nil {
+		return "", fmt.Errorf("earlier writs may still be valid, so repeat this command: %w", err)
+	}
+
+	// Until the earlier writs were void, only the views or the copy's being unfinished may have kept a service from running them.
+	if err := service.DeleteViews(c.Store.Views); err != nil {
+		return "", fmt.Errorf("earlier writs are void, but the views are still there, so repeat this command: %w", err)
+	}
+	if err := store.Finish(ctx); err != nil {
+		return "", fmt.Errorf("the copy may still count as unfinished, so repeat this command: %w", err)
+	}
+	return audience, nil
+}
+
+// checkViewsAreFree returns an error if a service holds the views, or if the folder holds something else. A ledger in a database
+// has no lock that would reveal the service.
+func checkViewsAreFree(ctx context.Context, dir string) error {
+	if files.Missing(dir) {
+		return nil
+	}
+	return service.ClearViews(ctx, dir, nil) // it only opens them
 }
