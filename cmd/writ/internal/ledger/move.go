@@ -47,6 +47,9 @@ func Move(
 	if err != nil {
 		return first, err
 	}
+	if wasOpen && !stillOpen { // all folders have the same name, so isOpen can't recognise a move to another one
+		return first, errors.New("another move has closed the source meanwhile: use its target")
+	}
 	if stillOpen {
 		closing := op.StoreClosed{At: clock.System{}.Now(), By: console.UserName(), To: target.StoreName}
 		if err := leader.CloseStore(ctx, source, closing); err != nil {

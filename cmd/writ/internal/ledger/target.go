@@ -4,13 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"slices"
 
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/durable"
 )
 
@@ -40,12 +44,22 @@ func FindTarget(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledge
 	if !c.Store.Remote() && files.Missing(c.Store.Embedded.Path) {
 		return nil, nil
 	}
+	if !c.Store.Remote() && isEmptyFolder(c.Store.Embedded.Path) {
+		return nil, fmt.Errorf("store.embedded.path: %s is an empty folder, and the copy must make its own: "+
+			"remove it, or name a new folder inside it", c.Store.Embedded.Path)
+	}
 
 	target, err := OpenUnfinished(ctx, c, log)
 	if errors.Is(err, esdb.ErrNoLedger) {
 		return nil, nil
 	}
 	return target, err
+}
+
+// isEmptyFolder also counts a new disk as empty.
+func isEmptyFolder(path string) bool {
+	entries, err := os.ReadDir(path)
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
 }
 
 // CreateTarget creates and opens an unfinished ledger. It writes no high-water mark, because the source may use the same file.
@@ -80,16 +94,53 @@ func CheckTarget(ctx context.Context, source, target *Ledger, to *config.Config)
 	case !to.Store.Remote():
 		name = EmbeddedName
 	}
-	if _, err := isOpen(ctx, source, name); err != nil || target == nil {
+	open, err := isOpen(ctx, source, name)
+	if err != nil || target == nil {
 		return err
 	}
 
 	// A copy compares the stores before its first append.
-	_, err := copyEvents(ctx, source, &Ledger{Store: readOnly{target}, StoreName: name}, nil)
-	if errors.Is(err, errReadOnly) {
-		return nil
+	_, err = copyEvents(ctx, source, &Ledger{Store: readOnly{target}, StoreName: name}, nil)
+	if !errors.Is(err, errReadOnly) {
+		return err
 	}
-	return err
+
+	// A closed source names its database, but not its folder.
+	if !open && name == EmbeddedName {
+		return checkNotAbandoned(ctx, source, target, to.Agent)
+	}
+	return nil
+}
+
+// checkNotAbandoned rejects the half of an earlier move, once a later move has closed the source. A move begins with a takeover,
+// and copies that before it closes the source. So only its own target has the last takeover before the closure.
+//
+// If a standby took over just before the closure, the right target is rejected too. A copy to a new folder still works then.
+func checkNotAbandoned(ctx context.Context, source, target *Ledger, agent string) error {
+	closure, err := source.Head(ctx, op.StoreStream)
+	if err != nil {
+		return fmt.Errorf("the source: %w", err)
+	}
+
+	takeovers := eventstore.StreamID(op.AgentStream(agent))
+	var firstMissing eventstore.Revision
+	switch copied, err := target.Head(ctx, takeovers); {
+	case err == nil:
+		firstMissing = copied.Revision + 1
+	case !errors.Is(err, eventstore.ErrStreamNotFound):
+		return fmt.Errorf("the target: %w", err)
+	}
+
+	for e, err := range source.ReadStream(ctx, takeovers, firstMissing) {
+		if err != nil {
+			return fmt.Errorf("the source: %w", err)
+		}
+		if e.Type == op.TypeTookOver && e.Position < closure.Position {
+			return errors.New("the target is left from another move than the one that closed the source. " +
+				"Delete it, and use the folder that the ledger has moved to. Only if that folder is lost, copy the ledger again")
+		}
+	}
+	return nil
 }
 
 // errReadOnly wraps ErrClosed, so that the append isn't retried.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -46,10 +47,10 @@ func newStoreCopyCmd(a *app) *cobra.Command {
 EventStoreDB, or back. Then it compares all events, checks every chain at the target, and closes
 the source, so that no service can use it. The next service rebuilds its views, and leads at once.
 
-The target must be empty or contain the beginning of the same ledger: an interrupted copy resumes.
-Anything else is refused, and so is a source that is an old copy. Stop the services first. Cursors
-and checkpoints of the old store are invalid in the new one, so followers have to start from the
-beginning. No service can use a new target until this command has finished.`,
+The target is an empty database, a folder that doesn't exist yet, or what an interrupted copy has
+left. Anything else is refused, and so is a source that is an old copy. Stop the services first.
+Cursors and checkpoints of the old store are invalid in the new one, so followers have to start
+from the beginning. No service can use a new target until this command has finished.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.copyStore(cmd.Context(), f) },
 	}
@@ -83,13 +84,31 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if old != nil && other != nil && os.SameFile(old, other) {
 		return sameStore(f)
 	}
+	if old != nil && !to.Store.Remote() && isInside(to.Store.Embedded.Path, old) {
+		return console.Usagef("%s: store.embedded.path: %s is inside the present ledger's folder: name a folder outside it",
+			f.to, to.Store.Embedded.Path)
+	}
 
 	source, err := ledger.Open(ctx, from, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
 	defer func() { err = errors.Join(err, source.Close()) }()
-	return a.moveLedger(ctx, f, source, from, to)
+
+	err = a.moveLedger(ctx, f, source, from, to)
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted: repeat this command to finish the move")
+	}
+	return err
+}
+
+// isInside reports whether a path, which may not exist, is below a folder.
+func isInside(path string, folder fs.FileInfo) bool {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		path, _ = filepath.Abs(resolved) // without a working directory, no relative path resolves
+	}
+	parent := filepath.Dir(path)
+	return parent != path && (os.SameFile(files.Stat(parent), folder) || isInside(parent, folder))
 }
 
 // moveLedger checks both stores and asks the operator before it writes to either, or to a high-water mark.
@@ -171,10 +190,10 @@ func (a *app) showCopy(f copyFlags, done copyResult) error {
 
 // checkMove returns the reason to refuse a move. target is nil if it has yet to be created.
 func checkMove(ctx context.Context, source, target *ledger.Ledger, from, to *config.Config) error {
-	if err := checkTargetHasNotAdvanced(ctx, source, to); err != nil {
+	if err := checkSourceIsNewest(ctx, source, from); err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
-	if err := checkSourceIsNewest(ctx, source, from); err != nil {
+	if err := checkTargetHasNotAdvanced(ctx, source, to); err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
 
@@ -214,13 +233,9 @@ func checkSourceIsNewest(ctx context.Context, source *ledger.Ledger, c *config.C
 	return nil // views that can't be read prove nothing
 }
 
-// checkTargetHasNotAdvanced rejects a closed source if a service has used the new store since. That store may be lost or rolled
-// back, and a repeated move would replace the high-water mark that reveals it.
+// checkTargetHasNotAdvanced rejects a source that lacks the event in the target's high-water mark. The new store may be lost or
+// rolled back, and a repeated move would replace the high-water mark that reveals it.
 func checkTargetHasNotAdvanced(ctx context.Context, source *ledger.Ledger, to *config.Config) error {
-	_, err := leader.ReadProvenance(ctx, source)
-	if _, closed := errors.AsType[*leader.ClosedError](err); !closed {
-		return err
-	}
 	mark, marked, err := highwater.At(to.Store.HighWater).Seen(ctx)
 	if err != nil {
 		return fmt.Errorf("read the high-water mark: %w", err)
@@ -234,7 +249,7 @@ func checkTargetHasNotAdvanced(ctx context.Context, source *ledger.Ledger, to *c
 			return err
 		}
 	}
-	return fmt.Errorf("it is closed, and an old copy: the high-water mark %s shows that the ledger has had more events since it moved. "+
+	return fmt.Errorf("it is an old copy: the high-water mark %s shows that the ledger has had more events since it moved. "+
 		"Use the new store, or its backup. If both are lost, delete the mark, repeat this command, "+
 		"and run writ store accept-rollback", to.Store.HighWater)
 }
