@@ -166,6 +166,7 @@ func (a *app) nameClient(
 		entry, own = config.NewGatewayToken(name, f.credential, string(secret), a.Now())
 	}
 
+	out := secretFile{path: f.out}
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
@@ -181,10 +182,10 @@ func (a *app) nameClient(
 		file.Clients = append(file.Clients, entry)
 		return nil
 	}, func() error {
-		return saveSecret(f.out, f.credential+"="+own)
+		return out.save(f.credential + "=" + own)
 	})
 	if err != nil {
-		return v, err
+		return v, out.discard(err)
 	}
 
 	v = viewGatewayClient(entry)

@@ -30,13 +30,14 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	}
 
 	var link string
+	out := secretFile{path: f.out}
 	until := entry.Created.Truncate(time.Second).Add(route.LinkLifetime)
 	entry, err = c.AddLink(page, entry, func(made string) error {
 		link = made
-		return saveSecret(f.out, link)
+		return out.save(link)
 	})
 	if err != nil {
-		return err
+		return out.discard(err)
 	}
 
 	v := linkView{

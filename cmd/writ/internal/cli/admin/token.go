@@ -166,12 +166,10 @@ func (a *app) createToken(f tokenFlags, name string) error {
 
 	secret := config.NewSecret()
 	entry.SHA256 = op.DigestOf([]byte(secret))
-	err = c.AddToken(entry, func() error {
-		// Save the token before the service accepts it, because a token that can't be saved must not work.
-		return saveSecret(f.out, secret)
-	})
+	out := secretFile{path: f.out}
+	err = c.AddToken(entry, func() error { return out.save(secret) })
 	if err != nil {
-		return err
+		return out.discard(err)
 	}
 
 	v := viewToken(entry, a.Now())
@@ -182,14 +180,6 @@ func (a *app) createToken(f tokenFlags, name string) error {
 		a.ShowsSecret = true
 	}
 	return a.Show(v, func(w io.Writer) { createdText(w, v) })
-}
-
-// saveSecret writes a new secret to the file of --out, if that flag is given.
-func saveSecret(out, secret string) error {
-	if out == "" {
-		return nil
-	}
-	return files.WriteNew(out, []byte(secret+"\n"), 0o600)
 }
 
 // ownerWarnings warns if the policy doesn't know a caller's owner, who could then approve the
