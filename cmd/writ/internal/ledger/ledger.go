@@ -106,19 +106,25 @@ func open(ctx context.Context, c *config.Config, log *slog.Logger, unfinished bo
 
 // ExistsIn reports whether a database holds a ledger, even an unfinished one.
 func ExistsIn(ctx context.Context, db config.EventStoreDB) (bool, error) {
+	id, err := IDIn(ctx, db)
+	return id != "", err
+}
+
+// IDIn returns the id of the ledger in a database, even of an unfinished one. It is empty if there is none.
+func IDIn(ctx context.Context, db config.EventStoreDB) (eventstore.LedgerID, error) {
 	o, err := DatabaseOptions(db, nil)
 	if err != nil {
-		return false, err
+		return "", err
 	}
 	o.Unfinished = true
 	store, err := OpenDatabase(ctx, o)
 	if errors.Is(err, esdb.ErrNoLedger) {
-		return false, nil
+		return "", nil
 	}
 	if err != nil {
-		return false, err
+		return "", err
 	}
-	return true, store.Close()
+	return store.LedgerID(), store.Close()
 }
 
 // How long a service waits for a database that is started with it.
@@ -185,10 +191,21 @@ func Create(ctx context.Context, dir string, id eventstore.LedgerID, db config.E
 	if err != nil {
 		return err
 	}
-	if err := createWithin(ctx, createTimeout, o, id); err != nil {
+
+	// The mark comes first. After a crash or a lost reply, it shows that the database's ledger is this one.
+	mark := config.DefaultHighWater(dir)
+	if err := markEmpty(ctx, mark, id); err != nil {
+		return err
+	}
+
+	err = createWithin(ctx, createTimeout, o, id)
+	if errors.Is(err, esdb.ErrExists) {
+		err = errors.Join(err, durable.Remove(mark))
+	}
+	if err != nil {
 		return fmt.Errorf("--eventstoredb: %w", err)
 	}
-	return highwater.At(config.DefaultHighWater(dir)).Keep(ctx, leader.Mark{Ledger: id, At: clock.System{}.Now()})
+	return nil
 }
 
 // createTimeout is how long a database may take to create a ledger.

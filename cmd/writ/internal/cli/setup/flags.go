@@ -107,7 +107,7 @@ func isSetUp(configPath string) bool {
 	policy, err := config.ReadPolicy(c.Policy.Path)
 	isEmpty := err == nil && len(policy.Document.People) == 0
 	_, unread := pvehost.Settings(c)
-	return !isEmpty && len(unread) == 0
+	return !isEmpty && len(unread) == 0 && !lacksSecret(c.Host.Proxmox.TokenSecretFile)
 }
 
 func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {

@@ -226,7 +226,7 @@ func (g *guide) checkConfig() error {
 // loadDraft loads the changed configuration from a file beside the real one, because its paths start there.
 func (g *guide) loadDraft() (*config.Config, error) {
 	trial := fmt.Sprintf("%s.new-%d", g.f.config, os.Getpid())
-	if err := files.WriteNew(trial, []byte(g.config.Text), 0o600); err != nil {
+	if err := files.Replace(trial, []byte(g.config.Text)); err != nil { // in a container, a killed run had the same process id
 		return nil, err
 	}
 	c, err := config.Load(trial, os.Environ())

@@ -250,13 +250,7 @@ func (s *setupSession) take(ctx context.Context, p config.Proxmox, step access.S
 		step.Params.Set("password", password)
 		return s.Do(ctx, step.Method, step.Path, step.Params, nil)
 	case step.Token != "":
-		var made struct {
-			Value string `json:"value"`
-		}
-		if err := s.Do(ctx, step.Method, step.Path, step.Params, &made); err != nil {
-			return err
-		}
-		return writeSecret(p.TokenSecretFile, made.Value)
+		return s.makeToken(ctx, p.TokenSecretFile, step)
 	}
 	return s.Do(ctx, step.Method, step.Path, step.Params, nil)
 }
@@ -281,7 +275,7 @@ func lostToken(p config.Proxmox, have *access.Access) ([]access.Step, error) {
 			p.User, p.PasswordFile, p.User)
 	}
 	owner, name, _ := strings.Cut(p.TokenID, "!")
-	if _, there := have.Users[owner].Tokens[name]; !there || !files.Missing(p.TokenSecretFile) {
+	if _, there := have.Users[owner].Tokens[name]; !there || !lacksSecret(p.TokenSecretFile) {
 		return nil, nil
 	}
 	delete(have.Users[owner].Tokens, name)

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -33,6 +34,9 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (initResu
 	// Check all paths first, so that a folder in use stays unchanged.
 	in, err := newInitializer(dir, f)
 	if err != nil {
+		return initResult{}, err
+	}
+	if err := in.findEmptyMark(ctx); err != nil {
 		return initResult{}, err
 	}
 	if err := files.CheckNew(in.newPaths()...); err != nil {
@@ -82,7 +86,8 @@ type initializer struct {
 	flags     initFlags
 	configDir string
 	stateDir  string // holds the ledger
-	shipped   bool   // configDir has a package's unchanged files, which may be replaced
+	shipped   bool   // configDir has a package's unchanged configuration, which may be replaced
+	emptyMark bool   // an interrupted run has left the mark of a ledger without events
 	result    initResult
 }
 
@@ -107,14 +112,42 @@ func newInitializer(dir string, f initFlags) (*initializer, error) {
 	return &initializer{flags: f, configDir: dir, stateDir: stateDir, shipped: isShipped(result), result: result}, nil
 }
 
+// findEmptyMark looks for the high-water mark that an interrupted run has left. That run may have made its ledger in a database.
+//
+// A new ledger never gets the mark's id. If store.high_water was moved, the old file stays empty while its ledger runs writs.
+func (in *initializer) findEmptyMark(ctx context.Context) error {
+	mark, marked, _ := highwater.At(config.DefaultHighWater(in.result.Store)).Seen(ctx) // newPaths rejects a damaged file
+	in.emptyMark = marked && mark.Position == 0
+	if !in.emptyMark || in.flags.db.Connection == "" {
+		return nil
+	}
+
+	id, err := ledger.IDIn(ctx, in.flags.db)
+	switch {
+	case err != nil:
+		return fmt.Errorf("--eventstoredb: %w", err)
+	case id == mark.Ledger && in.flags.keepsLedger:
+		in.result.Ledger, in.result.ledgerWasThere = string(id), true
+	case id != "":
+		in.emptyMark = false // no ledger can be made there, so the mark must stay
+	}
+	return nil
+}
+
 // newPaths returns the paths that must not exist yet.
 func (in *initializer) newPaths() []string {
 	var paths []string
 	if !in.shipped {
-		paths = append(paths, in.result.Config, in.result.Policy)
+		paths = append(paths, in.result.Config)
+	}
+	if !isTemplate(in.result.Policy) {
+		paths = append(paths, in.result.Policy)
 	}
 	if !in.result.ledgerWasThere {
-		paths = append(paths, in.result.Store, config.DefaultHighWater(in.result.Store))
+		paths = append(paths, in.result.Store)
+	}
+	if !in.result.ledgerWasThere && !in.emptyMark {
+		paths = append(paths, config.DefaultHighWater(in.result.Store))
 	}
 	return paths
 }
@@ -150,9 +183,11 @@ func (in *initializer) makeFolders() error {
 
 // ensureLedger creates the ledger, or reads the id of the one that is kept.
 func (in *initializer) ensureLedger(ctx context.Context) (err error) {
-	if in.result.ledgerWasThere {
+	switch {
+	case in.result.Ledger != "": // findEmptyMark has found it
+	case in.result.ledgerWasThere:
 		in.result.Ledger, err = readLedgerID(in.stateDir)
-	} else {
+	default:
 		in.result.Ledger, err = createLedger(ctx, in.stateDir, in.flags.db)
 	}
 	if err != nil {
@@ -169,8 +204,11 @@ func (in *initializer) ensureLedger(ctx context.Context) (err error) {
 // writeFiles writes the policy with its first person, if there is one, and then the configuration.
 func (in *initializer) writeFiles(first firstPerson) error {
 	fill := in.flags.fill(in.result.Ledger)
-	if err := in.write(in.result.Policy, fill.Replace(initPolicy)); err != nil {
-		return err
+	isBlank := files.Missing(in.result.Policy) || files.Holds(in.result.Policy, config.ShippedPolicy)
+	if isBlank { // another empty policy is an interrupted run's, or has people's comments
+		if err := files.Replace(in.result.Policy, []byte(fill.Replace(initPolicy))); err != nil {
+			return err
+		}
 	}
 
 	if in.flags.key != "" {
@@ -181,14 +219,11 @@ func (in *initializer) writeFiles(first firstPerson) error {
 		in.result.ordersAlone = first.ordersAlone()
 	}
 
-	return in.write(in.result.Config, fill.Replace(initConfig))
-}
-
-func (in *initializer) write(path, content string) error {
+	text := []byte(fill.Replace(initConfig))
 	if in.shipped {
-		return files.Replace(path, []byte(content))
+		return files.Replace(in.result.Config, text)
 	}
-	return files.WriteNew(path, []byte(content), 0o600)
+	return files.WriteNew(in.result.Config, text, 0o600)
 }
 
 // createLedger creates a ledger with its high-water mark in the folder state, and returns its id.
@@ -196,14 +231,7 @@ func createLedger(ctx context.Context, state string, db config.EventStoreDB) (st
 	var random [8]byte
 	_, _ = rand.Read(random[:])
 	id := hex.EncodeToString(random[:])
-	if err := ledger.Create(ctx, filepath.Join(state, config.LedgerFolder), eventstore.LedgerID(id), db); err != nil {
-		return "", err
-	}
-	made := []string{config.DefaultHighWater(config.LedgerFolder)}
-	if db.Connection == "" {
-		made = append(made, config.LedgerFolder)
-	}
-	return id, files.GiveToOwnerOf(state, made...)
+	return id, ledger.Create(ctx, filepath.Join(state, config.LedgerFolder), eventstore.LedgerID(id), db)
 }
 
 // readLedgerID returns the id of the ledger in the folder state.
@@ -217,7 +245,13 @@ func readLedgerID(state string) (string, error) {
 	return id, errors.Join(store.Close(), files.GiveToOwnerOf(state, config.LedgerFolder))
 }
 
-// isShipped reports whether both files are as the package shipped them.
+// isShipped reports whether the configuration is as the package shipped it, and the policy still empty. An interrupted run may have
+// replaced the policy with its own template.
 func isShipped(m initResult) bool {
-	return files.Holds(m.Config, config.Shipped) && files.Holds(m.Policy, config.ShippedPolicy)
+	return files.Holds(m.Config, config.Shipped) && isTemplate(m.Policy)
+}
+
+func isTemplate(policyPath string) bool {
+	policy, err := config.ReadPolicy(policyPath)
+	return err == nil && policy.Document.IsTemplate()
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"golang.org/x/crypto/ssh"
@@ -29,6 +30,11 @@ type newKey struct {
 func (g *guide) planKey(ctx context.Context) error {
 	path := filepath.Join(writfile.PersonalFolder(), ".ssh", "writ_"+g.person)
 	g.key = path + ".pub"
+	if files.Stat(path) != nil && files.Missing(g.key) {
+		if err := recoverPublicKey(path, g.person); err != nil {
+			return err
+		}
+	}
 	if files.Stat(path) != nil && files.Stat(g.key) != nil {
 		g.Say("%s is there already, so it is used again.", path)
 		return g.useKeyFile()
@@ -61,6 +67,28 @@ func (g *guide) planKey(ctx context.Context) error {
 	g.newKey = &newKey{path: path, line: line, private: private, passphrase: *g.passphrase}
 	g.policy.AddKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return nil
+}
+
+// recoverPublicKey writes the public half of a key, if an interrupted setup has only written the private one.
+func recoverPublicKey(path, person string) error {
+	text, err := files.Read(path, writfile.MaxKeyFileBytes)
+	if err != nil {
+		return err
+	}
+
+	var public ssh.PublicKey
+	signer, err := ssh.ParsePrivateKey(text)
+	if err == nil {
+		public = signer.PublicKey()
+	} else if locked, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
+		public = locked.PublicKey // OpenSSH's format doesn't encrypt it
+	}
+	if public == nil {
+		return files.CheckNew(path)
+	}
+
+	line := fmt.Sprintf("%s %s\n", bytes.TrimSpace(ssh.MarshalAuthorizedKey(public)), person)
+	return files.WriteNew(path+".pub", []byte(line), 0o644)
 }
 
 func (g *guide) askPassphrase(ctx context.Context) ([]byte, error) {
