@@ -95,7 +95,7 @@ func RemoveFolder(path string) error {
 		return nil
 	}
 
-	if err := Rename(path, doomed); err != nil {
+	if err := Rename(path, doomed); err != nil && !errors.Is(err, ErrUnsynced) {
 		doomed = path // a full disk may have no room for another name
 	}
 	if err := run(Step{Removing, doomed}, func() error { return os.RemoveAll(doomed) }); err != nil {
