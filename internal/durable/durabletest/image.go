@@ -2,6 +2,7 @@ package durabletest
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,16 +44,30 @@ func (d *Disk) After(crash Crash) *Image {
 		return now.nodeAt(d.root).image()
 	}
 
-	d.must(filepath.WalkDir(d.root, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && slices.Contains(databaseMarkers, e.Name()) {
-			d.syncAll(filepath.Dir(path))
-		}
-		return err
-	}))
+	d.syncDatabases()
 	if crash == NamesOnly {
 		return d.withPresentNames(d.root)
 	}
 	return d.nodeAt(d.root).image()
+}
+
+// syncDatabases counts the content of Pebble's folders as synced, and also their deletion.
+func (d *Disk) syncDatabases() {
+	var present []*node
+	d.must(filepath.WalkDir(d.root, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && slices.Contains(databaseMarkers, e.Name()) {
+			d.syncAll(filepath.Dir(path))
+			present = append(present, d.nodeAt(filepath.Dir(path)))
+		}
+		return err
+	}))
+
+	for _, folder := range d.nodes {
+		maps.DeleteFunc(folder.entries, func(_ string, n *node) bool {
+			isDatabase := slices.ContainsFunc(databaseMarkers, func(marker string) bool { return n.entries[marker] != nil })
+			return isDatabase && !slices.Contains(present, n)
+		})
+	}
 }
 
 func (n *node) image() *Image {
