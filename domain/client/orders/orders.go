@@ -220,7 +220,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 		t = d.awaitBriefly(ctx, t.Order)
 	case t.Phase == Preparing, t.Phase == Waiting:
-		d.prepareCall(t.Order, call, meaning) //nolint:contextcheck // it outlives this call
+		d.prepareCall(t.Order, call, meaning) // it outlives this call
 		if by.Page {
 			return t, nil // the page shows the task's progress
 		}

@@ -136,7 +136,7 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 	case p.task.Phase == Preparing && p.delay == nil && pending.by.Client == "" && age < pollTimeout:
 		// The client may have received an error, so the call only continues if the client polls or repeats it.
 	case p.task.Phase == Preparing:
-		d.resume(pending) //nolint:contextcheck // it outlives this call
+		d.resume(pending) // it outlives this call
 	default:
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -155,7 +155,7 @@ func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error)
 		if pending.by.Client == "" && !t.delayed {
 			pending.by = by
 		}
-		d.resume(pending) //nolint:contextcheck // it outlives this call
+		d.resume(pending) // it outlives this call
 	}
 	return t, err
 }
@@ -187,7 +187,7 @@ func (d *Desk) resume(pending pendingCall) {
 		case !awaited && now.Sub(pending.adoptedAt) >= pollTimeout:
 			return d.refuse(ctx, pending, journal.FitText(givenUp(true, p.delay).Error()))
 		case !awaited, pending.by.Client == "", lead.Suspended != nil:
-			return nil //nolint:nilerr // its status names a halt
+			return nil // its status names a halt
 		}
 
 		return d.try(untilStop, pending, min(left, prepareTime), d.prepareLater)
