@@ -2,6 +2,7 @@
 package durabletest
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -25,8 +26,9 @@ type Disk struct {
 
 // A node is a file or folder, as of its last sync.
 type node struct {
-	open *os.File    // keeps the system from reusing the inode
-	id   fs.FileInfo // identifies the inode
+	open     *os.File    // keeps the system from reusing the inode
+	id       fs.FileInfo // identifies the inode
+	isFolder bool
 
 	access  fs.FileInfo // nil before the first sync
 	data    []byte
@@ -84,22 +86,26 @@ func (d *Disk) step(s durable.Step, do func() error) error {
 	return nil
 }
 
+// must ignores files that Pebble has just removed: see [Disk.After].
 func (d *Disk) must(err error) {
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.t.Errorf("durabletest: %v", err) // steps also run in other goroutines
 	}
 }
 
 func (d *Disk) nodeAt(path string) *node {
 	info, err := os.Stat(path)
-	d.must(err)
+	if err != nil {
+		d.must(err)
+		return new(node)
+	}
 	if i := slices.IndexFunc(d.nodes, func(n *node) bool { return os.SameFile(n.id, info) }); i >= 0 {
 		return d.nodes[i]
 	}
 
 	f, err := os.Open(path)
 	d.must(err)
-	n := &node{open: f, id: info}
+	n := &node{open: f, id: info, isFolder: info.IsDir()}
 	d.nodes = append(d.nodes, n)
 	return n
 }
@@ -125,7 +131,7 @@ func (d *Disk) sync(path string) {
 	n.access, err = os.Stat(path)
 	d.must(err)
 
-	if n.id.IsDir() {
+	if n.isFolder {
 		n.entries = d.list(path)
 		return
 	}

@@ -37,6 +37,29 @@ func (d *Disk) After(crash Crash) *Image {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
+	// An open database works in the background. An image that spans such a change would match no moment.
+	for {
+		before := d.sizes()
+		image := d.imageAfter(crash)
+		if maps.Equal(before, d.sizes()) {
+			return image
+		}
+	}
+}
+
+func (d *Disk) sizes() map[string]int64 {
+	sizes := make(map[string]int64)
+	d.must(filepath.Walk(d.root, func(path string, info fs.FileInfo, err error) error {
+		if err == nil {
+			sizes[path] = info.Size()
+		}
+		d.must(err)
+		return nil
+	}))
+	return sizes
+}
+
+func (d *Disk) imageAfter(crash Crash) *Image {
 	if crash == Kill {
 		now := &Disk{t: d.t}
 		defer now.Close()
@@ -59,7 +82,8 @@ func (d *Disk) syncDatabases() {
 			d.syncAll(filepath.Dir(path))
 			present = append(present, d.nodeAt(filepath.Dir(path)))
 		}
-		return err
+		d.must(err)
+		return nil
 	}))
 
 	for _, folder := range d.nodes {
@@ -71,7 +95,7 @@ func (d *Disk) syncDatabases() {
 }
 
 func (n *node) image() *Image {
-	i := &Image{isFolder: n.id.IsDir(), access: n.access, data: n.data, entries: make(map[string]*Image)}
+	i := &Image{isFolder: n.isFolder, access: n.access, data: n.data, entries: make(map[string]*Image)}
 	for name, entry := range n.entries {
 		i.entries[name] = entry.image()
 	}
