@@ -105,7 +105,7 @@ func TestStepsSelectExistingTests(t *testing.T) {
 
 // The long level is never set for all packages, so each test that does more there needs a command.
 func TestEveryLongTestHasCommand(t *testing.T) {
-	commands, found := selections(t, ".ci/run", "CONTRIBUTING.md"), 0
+	commands, found := selections(t, ".ci/run", "CONTRIBUTING.md", "docs/recipes.md"), 0
 	for dir, sources := range testSources(t) {
 		for _, test := range longTests(t, sources) {
 			found++

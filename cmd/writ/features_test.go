@@ -73,7 +73,7 @@ func members(into map[string]bool, path string, t reflect.Type, within []reflect
 }
 
 // The test compares the events with those of the first release. If it fails, the ledger gets
-// something that the first release can't read: see CONTRIBUTING.md, A new event, or a new
+// something that the first release can't read: see docs/recipes.md, A new event, or a new
 // member.
 func TestNewMembersHaveFeatures(t *testing.T) {
 	t.Parallel()
@@ -160,7 +160,7 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
 		if !slices.Contains(second, member) && len(feature.Of(typ, withMember(path))) == 0 {
-			t.Errorf("%s: the second release can't read it, and refuses all of its stream: see CONTRIBUTING.md, A new event, or a new member",
+			t.Errorf("%s: the second release can't read it, and refuses all of its stream: see docs/recipes.md, A new event, or a new member",
 				member)
 		}
 	}

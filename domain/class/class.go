@@ -1,5 +1,5 @@
 // Package class describes each class of operation, as plain data for the parser, gate, engine, executors,
-// plans and interfaces. CONTRIBUTING.md says how to add a class.
+// plans and interfaces. docs/recipes.md says how to add a class.
 //
 // The audit (projections/audit) and the simulator (adapters/pvesim) deliberately don't use these
 // descriptions, so that they reveal mistakes in them.
