@@ -150,6 +150,7 @@ linters:
             - github.com/writ-pve/writ/domain/
             - github.com/writ-pve/writ/internal/slowtest$ # for storetest; the rule "program" denies it to the others
             - github.com/writ-pve/writ/internal/text$
+            - github.com/writ-pve/writ/internal/wait$ # only a timer
             - github.com/go-json-experiment/json
             - github.com/hiddeco/sshsig$
             - github.com/looplab/fsm$
@@ -169,7 +170,12 @@ linters:
         projections:
           list-mode: strict
           files: ["**/projections/**", "!**/projections/{appliedkeys,audit,recoveryqueue}/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain/, github.com/writ-pve/writ/projections$, github.com/writ-pve/writ/internal/text$]
+          allow:
+            - $gostd
+            - github.com/writ-pve/writ/domain/
+            - github.com/writ-pve/writ/projections$
+            - github.com/writ-pve/writ/internal/text$
+            - github.com/writ-pve/writ/internal/wait$
           deny: *pure
         # The runner and the two core projections work without requests and the gateway.
         core-projections:
@@ -181,6 +187,7 @@ linters:
             - github.com/writ-pve/writ/domain/eventstore$
             - github.com/writ-pve/writ/domain/op$
             - github.com/writ-pve/writ/domain/signedop$
+            - github.com/writ-pve/writ/internal/wait$
             - github.com/writ-pve/writ/projections$
             - github.com/go-json-experiment/json$
           deny: *pure
