@@ -229,6 +229,7 @@ linters:
           allow:
             - github.com/writ-pve/writ/adapters/pvesim
             - github.com/writ-pve/writ/domain/clocktest$
+            - github.com/writ-pve/writ/internal/checktest$
             - github.com/writ-pve/writ/internal/golden$
             - github.com/writ-pve/writ/internal/slowtest$
           deny: [{pkg: github.com/writ-pve/writ, desc: the simulator shares nothing with the code that it tests}]
@@ -274,6 +275,7 @@ linters:
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/bubbletest, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/checktest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/durable/durabletest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/exampletb, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest, desc: for tests only}
