@@ -46,22 +46,40 @@ type Lister interface {
 	Open(ctx context.Context) ([]op.Nonce, error)
 }
 
-// Config is what a desk needs. Only the limits and the members that say so are optional.
+// Config is what a desk needs. Only the limits and the members that say so are optional. A desk works without those, but leaving out
+// one from the group "Saying no" silently weakens a no.
 type Config struct {
+	// The desk's tools.
+
 	Identity journal.Identity
 	Store    eventstore.Store
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
-	// Detacher is optional: see keeper.Config.
-	Detacher host.Detacher
-	// ReadMarks is Host.ReadGuest for the comparison after a restore. It leaves out the marks of other installations. It is optional.
-	ReadMarks func(ctx context.Context, target op.Target) (op.Observed, error)
-	Requests  Lister
-	// AwaitRequests waits until the view behind Requests is built. Optional: without it, a keep fails during that build.
-	AwaitRequests func(ctx context.Context) error
+	Clock    journal.Clock
+	// Random returns 128 unpredictable random bits for a nonce.
+	Random func() op.Claim
+	// CheckSpace returns why nothing more should be recorded, or nil.
+	CheckSpace func() error
+	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
+	Go func(func())
+
+	// Lists of requests and ops.
+
+	Requests Lister
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
+	Guests func(ctx context.Context) ([]string, error)
+	// Ended returns those of some orders whose status a view has stored. Optional.
+	Ended func(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
+	// Rollbacks correct the answers about orders that may have run after a backup. Optional.
+	Rollbacks Rollbacks
+
+	// Saying no. These let a decline or keep reach every order that it is meant for, and outlast a restore.
+
+	// AwaitRequests waits until the view behind Requests is built. Optional: without it, a keep fails during that build.
+	AwaitRequests func(ctx context.Context) error
 	// OpsIn lists the ops on a guest that began since a time, and are in a state. It may lag behind the ledger.
 	// Optional: without it, readers don't learn of declined calls, or that another op has destroyed a request's guest.
 	OpsIn func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
@@ -75,25 +93,36 @@ type Config struct {
 	Unsuccessful func(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error)
 	// Repeats is client.Book.Repeats. Optional: without it, a no doesn't end a tool's repeat that is already under way.
 	Repeats func(ctx context.Context, client string, n op.Nonce) ([]op.Nonce, error)
-	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
-	Guests func(ctx context.Context) ([]string, error)
-	// Ended returns those of some orders whose status a view has stored. Optional.
-	Ended func(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
+	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional: without it, a restore
+	// of an older ledger undoes a keep.
+	Witness func(ctx context.Context, stream string, revision uint64) error
+
+	// The recycle bin.
+
+	// Bin means that this service has a recycle bin, which needs a service user.
+	Bin bool
 	// InBin returns the guests in the recycle bin by VMID, as the ledger has them now. Optional: without it, a removal reads them all
 	// from the host.
 	InBin func(ctx context.Context) (map[int]*bin.Guest, error)
-	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
-	Witness func(ctx context.Context, stream string, revision uint64) error
+	// Detacher is optional: see keeper.Config.
+	Detacher host.Detacher
+	// ReadMarks is Host.ReadGuest for the comparison after a restore. It leaves out the marks of other installations. It is optional.
+	ReadMarks func(ctx context.Context, target op.Target) (op.Observed, error)
+
+	// Outages, which extend the time in which people can keep a guest. Without MaxPause and CheckLists, some go unnoticed.
+
 	// AliveAt is when the service last worked before this process, and SaveAliveAt saves that for the next one. Optional: without
 	// them, every restart counts as a long outage.
 	AliveAt     time.Time
 	SaveAliveAt func(now time.Time)
 	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
 	MaxPause time.Duration
-	// Rollbacks correct the answers about orders that may have run after a backup. Optional.
-	Rollbacks Rollbacks
-	// Bin means that this service has a recycle bin, which needs a service user.
-	Bin bool
+	// CheckLists returns why the views have stopped, or nil. People then get no notices about the recycle bin, and can't list it. So
+	// that time counts as an outage. Optional.
+	CheckLists func() error
+
+	// Standing orders and their freeze.
+
 	// StandingOrders is only needed for removals under standing orders.
 	StandingOrders engine.StandingOrders
 	// Frozen returns why nothing may be destroyed unattended, or nil.
@@ -102,14 +131,8 @@ type Config struct {
 	UnfrozenAt func(ctx context.Context) (time.Time, error)
 	// FrozenAt returns when the present freeze began. Optional.
 	FrozenAt func(ctx context.Context) (time.Time, error)
-	Clock    journal.Clock
-	// Random returns 128 unpredictable random bits for a nonce.
-	Random func() op.Claim
-	// CheckSpace returns why nothing more should be recorded, or nil.
-	CheckSpace func() error
-	// CheckLists returns why the views have stopped, or nil. People then get no notices about the recycle bin, and can't list it. So
-	// that time counts as an outage. Optional.
-	CheckLists func() error
+
+	// Limits.
 
 	// These limit the open requests plus those of the last hour, so that a caller can't fill the disk by making and
 	// withdrawing requests.
@@ -118,8 +141,6 @@ type Config struct {
 	// WaitingPerCaller is PerCaller for requests whose op waits for its day. They don't count for PerCaller, because a few
 	// would block a caller for weeks. InAll limits them separately, too.
 	WaitingPerCaller int // 0: 1,000
-	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
-	Go func(func())
 }
 
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its
