@@ -31,7 +31,8 @@ ledger, and asks whether the old machine is off for good.
 
 The backup doesn't know what has run since. So everything that was signed before becomes void, open
 requests are closed, and all browsers are signed out. Guests in the recycle bin stay there until
-people decide again.
+people decide again. If the old machine still works, copy its files instead, which keeps all
+approvals: see Move to another machine in docs/operations.md.
 
 Proxmox VE must be reachable. The new machine may be another node, or none: restore finds a node that
 answers, and corrects the addresses in the configuration.

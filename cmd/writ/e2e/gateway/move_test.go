@@ -1,0 +1,77 @@
+package gateway
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/checktest"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// moveCommands returns the manual's commands for the old machine, and for the new one.
+func moveCommands(t *testing.T) (onOld, onNew []string) {
+	page, err := os.ReadFile("../../../../docs/operations.md")
+	checktest.Must(t, err)
+	_, section, _ := strings.Cut(string(page), "## Move to another machine")
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	parts := strings.Split(section, "```")
+	if len(parts) != 5 {
+		t.Fatalf("want two blocks of commands in:\n%s", section)
+	}
+	return strings.Split(strings.TrimSpace(parts[1]), "\n"), strings.Split(strings.TrimSpace(parts[3]), "\n")
+}
+
+// followMove runs the commands in a folder. The world's own folder stands in for those of the package, and its service for the unit.
+func followMove(w *servicetest.World, dir string, commands []string) {
+	for _, command := range commands {
+		switch {
+		case command == "systemctl disable --now writ":
+			w.Stop()
+		case command == "systemctl enable --now writ":
+			w.Start()
+		case strings.HasPrefix(command, "chown "): // only a package has the user writ
+		default:
+			cmd := exec.CommandContext(w.T.Context(), "sh", "-c", strings.Replace(command, "etc/writ var/lib/writ", w.Dir()[1:], 1))
+			cmd.Dir = dir
+			if said, err := cmd.CombinedOutput(); err != nil {
+				w.T.Fatalf("%s: %v: %s", command, err, said)
+			}
+		}
+	}
+}
+
+func TestMoveToAnotherMachineKeepsApprovals(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	slowtest.Program(t, "tar")
+	onOld, onNew := moveCommands(t)
+
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "eve"}, sitetest.Destroy105())
+		checktest.Must(t, err)
+		w.Sign(r)
+		clocktest.Pass(time.Minute)
+
+		carried := t.TempDir()
+		followMove(w, carried, onOld)
+		checktest.Must(t, os.RemoveAll(w.Dir()))
+		followMove(w, carried, onNew)
+		clocktest.Pass(time.Hour)
+
+		status, err := w.Service.Desk.Status(t.Context(), request.Caller{Name: "eve"}, r.Nonce)
+		checktest.Must(t, err)
+		if !status.WillRun || status.WaitsFor != request.NeedDay || w.Service.Engine.Suspended() != nil {
+			t.Errorf("got %+v, want an approved guest that only waits for its day", status)
+		}
+		w.WantSound()
+	})
+}
