@@ -83,14 +83,21 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	return halfRestored(ctx, s)
 }
 
+// How people can repeat a failed restore. A restore over a guest on the host raises an alarm, but writ only restores over a guest
+// that exists.
+const (
+	restoreThroughWrit = "restore again through writ"
+	restoreToFreeVMID  = "restore to a free VMID in Proxmox VE"
+)
+
 // lostGuestText tells people that the guest can't be saved.
-func lostGuestText(p *Probe) string {
-	return "the guest that was there is lost, and " + notRestoredText(p)
+func lostGuestText(p *Probe, repeat string) string {
+	return "the guest that was there is lost, and " + notRestoredText(p, repeat)
 }
 
-func notRestoredText(p *Probe) string {
+func notRestoredText(p *Probe, repeat string) string {
 	return fmt.Sprintf("%s is not restored; the backup is untouched: "+
-		"read the cause in the task's log, and restore again through writ, from an older backup if this one is damaged", p.Attempt.archive())
+		"read the cause in the task's log, and %s, from an older backup if this one is damaged", p.Attempt.archive(), repeat)
 }
 
 func unlockAdvice(g op.Guest, node string) string {
@@ -183,9 +190,9 @@ func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 	}
 
 	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
-	loss := lostGuestText(p)
+	loss := lostGuestText(p, restoreToFreeVMID)
 	if slices.ContainsFunc(residue, func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) }) {
-		loss = "the container's configuration is lost, and " + notRestoredText(p)
+		loss = "the container's configuration is lost, and " + notRestoredText(p, restoreToFreeVMID)
 	}
 	return partlyRestored(s, residue, append([]string{s.Gone, s.taskOutcome, loss}, reasons...)...), nil
 }
@@ -211,7 +218,7 @@ func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 	p := s.Probe
 	reasons := []string{
 		fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node),
-		s.taskOutcome, lostGuestText(p),
+		s.taskOutcome, lostGuestText(p, restoreThroughWrit),
 	}
 	if s.Now.Lock != "" {
 		reasons = append(reasons,
@@ -256,7 +263,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
 		reasons := []string{
 			"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.taskOutcome,
-			lostGuestText(p),
+			lostGuestText(p, restoreThroughWrit),
 		}
 		if now.Lock != "" {
 			reasons = append(reasons,

@@ -61,6 +61,20 @@ func TestContainersOldVolumeMayHoldDataAfterFailedRestore(t *testing.T) {
 	o.Play().Want(t, "none", op.EffectPartial, "configuration is lost", "may still hold the container's data", "vm-107-disk-0")
 }
 
+// writ only restores over a guest that exists.
+func TestAdviceAfterFailedRestoreFitsWhatIsLeft(t *testing.T) {
+	for kind, advice := range map[pvesim.Kind]string{
+		pvesim.QEMU: "restore again through writ",
+		pvesim.LXC:  "restore to a free VMID in Proxmox VE",
+	} {
+		r := proxmoxtest.NewClassRig(t, true)
+		o := r.Restore(kind)
+
+		r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageExtract, Text: "the archive is damaged"})
+		o.Play().Want(t, "none", op.EffectPartial, advice)
+	}
+}
+
 func TestHostsRefusalOfContainersStorageIsDefinite(t *testing.T) {
 	for _, kind := range []string{"nfs", "dir", "zfspool"} {
 		r := proxmoxtest.NewClassRig(t, true)
