@@ -155,7 +155,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	case class.DisksComplete:
 		gone := missingVolumes(seen)
 		return failIf(gone != "" && !isSet(in.Params.Force),
-			"volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
+			"volumes", "%s, so the host would fail half-way; restore the guest from a backup through writ", gone)
 	case class.SnapshotNameFree:
 		return failIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name",
 			in.Params.Snapshot)

@@ -140,7 +140,7 @@ func disksLostInRollback(ctx context.Context, s *guestResult, snapshot string) (
 	if len(lost) == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("disk %s is lost: the rollback removed it, and didn't make it again. Restore the guest from a backup. "+
+	return fmt.Sprintf("disk %s is lost: the rollback removed it, and didn't make it again. Restore the guest from a backup through writ. "+
 		"But first run lvs %s on node %s: if the snapshot is there, lvcreate -kn -s makes the disk from it",
 		strings.Join(lost, ", "), strings.Join(sources, " "), s.Now.Node), nil
 }

@@ -64,7 +64,8 @@ var explanations = map[Cause]Advice{
 	CauseBeganLate: {
 		Why:  "the task began so late that it may have hit another target",
 		Ends: EndsByPeople, Outlook: "This needs a person: the target's name or number may have been reused by then.",
-		Next: "Read in the task's log on NODE what it hit, and settle the operation. If it was the wrong target, restore that through writ.",
+		Next: "Read in the task's log on NODE what it hit, and settle the operation. " +
+			"If it was the wrong target, restore that: through writ if the guest still exists.",
 	},
 	CauseRecord: {
 		Why:  "writ couldn't record its last step",

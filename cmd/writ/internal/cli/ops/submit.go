@@ -36,7 +36,7 @@ func newSubmitCmd(a *app) *cobra.Command {
 		Short: "Submit a writ, or run an op that needs no signature",
 		Long: `Submits a writ file. Submitting it again is safe: it takes effect at most once. With --retry it is
 sent again while the service can't be reached, asks to wait, or is finding out by itself what
-became of a lost call.
+became of a lost call. If that call had no effect, a new attempt follows.
 
 With --class it runs a benign operation, which destroys nothing and needs no writ if the policy
 allows it for the caller's token. Sent twice it runs twice, so it is never retried.
