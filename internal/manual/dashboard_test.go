@@ -119,3 +119,23 @@ func TestDashboardBeginsWithWhatIsWrong(t *testing.T) {
 	}
 	runQueries(t, promtool, test)
 }
+
+// Over 30 days, Grafana asks for one point an hour. A fixed window of minutes would miss most events.
+func TestDashboardShowsRareEventsOverAMonth(t *testing.T) {
+	t.Chdir(docs)
+	slowtest.OnlyInCI(t)
+	promtool := slowtest.Program(t, "promtool")
+	variables := strings.NewReplacer("$job", "writ", "$instance", ".*", "$__rate_interval", "61m")
+
+	var series, queries strings.Builder
+	for _, metric := range []string{"writ_ops_ended_total", "writ_refusals_total", "writ_host_errors_total"} {
+		// One event, in the middle of an hour.
+		fmt.Fprintf(&series, "  - {series: '%s{job=\"writ\",instance=\"a\"}', values: '0x90 1x90'}\n", metric)
+
+		panels := readPanels(t)
+		at := slices.IndexFunc(panels, func(p panel) bool { return len(p.Targets) > 0 && strings.Contains(p.Targets[0].Expr, metric) })
+		query := variables.Replace(panels[at].Targets[0].Expr)
+		fmt.Fprintf(&queries, "  - {expr: 'count((%s) > 0)', eval_time: 2h, exp_samples: [{value: 1}]}\n", query)
+	}
+	runQueries(t, promtool, "tests:\n- interval: 1m\n  input_series:\n"+series.String()+"  promql_expr_test:\n"+queries.String())
+}
