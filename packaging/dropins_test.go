@@ -46,7 +46,7 @@ func TestDropInsTakeEffect(t *testing.T) {
 	}
 	for _, want := range []string{
 		`ReadWritePaths: /srv/other-disk/writ\n`, `RequiresMountsFor: /srv/other-disk `,
-		`Type: exec\n`, `WatchdogSec: 0\n`, `Command Line: /bin/true agent\n`, `Command Line: /bin/kill -HUP`, `User: writ\n`,
+		`Type: exec\n`, `WatchdogSec: 0\n`, `Command Line: /bin/true agent\n`, `Command Line: /bin/sh -c .kill -HUP`, `User: writ\n`,
 	} {
 		if !regexp.MustCompile(want).Match(out) {
 			t.Errorf("the unit has no %s:\n%s", want, out)

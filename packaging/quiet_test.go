@@ -18,6 +18,18 @@ func TestInstallationDoesNotStartService(t *testing.T) {
 	}
 }
 
+func TestFailedRestartWarnsButDoesNotFailTheUpgrade(t *testing.T) {
+	t.Setenv("FAILING_CALL", "try-restart")
+	if _, said := runScript(t, "installed", "configure", "0.1.0"); !strings.Contains(said, "failed to restart") {
+		t.Errorf("got %q, want a warning", said)
+	}
+
+	t.Setenv("FAILING_CALL", "")
+	if _, said := runScript(t, "installed", "configure", "0.1.0"); said != "" {
+		t.Errorf("after a good restart: got %q", said)
+	}
+}
+
 func TestRemovalNamesCommandForHost(t *testing.T) {
 	if _, said := runScript(t, "removing", "remove"); !strings.Contains(said, "sudo writ setup --undo") {
 		t.Errorf("got %s", said)
@@ -35,6 +47,7 @@ func TestRemovalNamesGuestsThatStayProtected(t *testing.T) {
 }
 
 // runScript runs a package script with a fake service manager, and returns that one's calls and the output.
+// The manager fails the command that $FAILING_CALL names.
 func runScript(t *testing.T, name string, args ...string) (calls, output string) {
 	t.Helper()
 	text, err := os.ReadFile(name)
@@ -52,7 +65,7 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 	}
 	files[filepath.Join(dir, "sed")] = "#!/bin/sh\nexec " + sed + ` "$@"` + "\n"
 	for _, tool := range []string{"systemctl", "systemd-sysusers"} {
-		files[filepath.Join(dir, tool)] = "#!/bin/sh\necho " + tool + ` "$@" >>` + record + "\n"
+		files[filepath.Join(dir, tool)] = "#!/bin/sh\necho " + tool + ` "$@" >>` + record + "\n" + `[ "$1" != "$FAILING_CALL" ]` + "\n"
 	}
 	for path, content := range files {
 		if err := os.WriteFile(path, []byte(content), 0o700); err != nil {
@@ -60,7 +73,7 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 		}
 	}
 	cmd := exec.Command("/bin/sh", append([]string{script}, args...)...)
-	cmd.Env = []string{"PATH=" + dir}
+	cmd.Env = []string{"PATH=" + dir, "FAILING_CALL=" + os.Getenv("FAILING_CALL")}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
