@@ -252,3 +252,20 @@ func TestClientLimitsWhatItReads(t *testing.T) {
 		}
 	}
 }
+
+func TestOrdersAnswersEachIDInItsPlace(t *testing.T) {
+	defer serve()()
+	c := client.Client{URL: os.Getenv("WRIT_URL")}
+	made := must(c.Request(t.Context(), client.Removal("qemu", 100, "web-1", "retired")))
+
+	ids := []string{strings.Repeat("0", 32), "", made.Nonce + "," + made.Nonce, made.Nonce}
+	got := must(c.Orders(t.Context(), ids...))
+	for i, status := range []int{http.StatusNotFound, http.StatusUnprocessableEntity, http.StatusUnprocessableEntity} {
+		if got[i].ID != ids[i] || got[i].Problem == nil || got[i].Problem.Status != status {
+			t.Errorf("%q: got %+v, want the status %d", ids[i], got[i], status)
+		}
+	}
+	if last := got[3].Order; last == nil || string(last.Nonce) != made.Nonce {
+		t.Errorf("got %+v, want the request's status", got[3])
+	}
+}

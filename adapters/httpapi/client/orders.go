@@ -111,6 +111,32 @@ func (c *Client) Order(ctx context.Context, nonce, seen string) (requests.Order,
 	return get[requests.Order](ctx, c, path)
 }
 
+// Orders returns an answer for each of up to 100 ids, in their order: the status that [Client.Order] would return, or its problem.
+// It makes one call, and doesn't wait. An error means that the whole call has failed.
+func (c *Client) Orders(ctx context.Context, ids ...string) ([]requests.OrderAnswer, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+
+	// A comma would shift all later answers, and the service rejects an empty list. With a space instead, only that id fails.
+	items := make([]string, len(ids))
+	for i, id := range ids {
+		items[i] = url.QueryEscape(cmp.Or(strings.ReplaceAll(id, ",", " "), " "))
+	}
+
+	list, err := get[requests.OrderList](ctx, c, "/v1/orders?id="+strings.Join(items, ","))
+	if err != nil {
+		return nil, err
+	}
+	if len(list.Orders) != len(ids) {
+		return nil, fmt.Errorf("the service returned %d answers for %d ids", len(list.Orders), len(ids))
+	}
+	for i, id := range ids {
+		list.Orders[i].ID = id
+	}
+	return list.Orders, nil
+}
+
 // Wait waits until a request or a submitted writ has ended or is stranded, and returns its last status. The error is nil only if the
 // operation has succeeded. A guest can spend days in the recycle bin first. If ctx ends, only the wait ends.
 //

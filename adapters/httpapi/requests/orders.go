@@ -72,6 +72,8 @@ const (
 	lastPoll  = time.Second
 	// maxWaiters leaves room for other calls, such as a keep.
 	maxWaiters = 100
+	// maxIDLength is that of the longest nonce.
+	maxIDLength = 128
 )
 
 // RegisterOrders adds the routes for the status of orders. If list is a Finder, ops without a request have short ids, too.
@@ -97,6 +99,7 @@ func RegisterOrders(routes *route.Routes, orders Orders, list ops.Status) {
 	}, Order{}, "The status.", map[int]string{
 		404: "There is no such order, or the caller may not see it.",
 	}, route.ScopeRead, route.ScopeRequest), a.getOrder)
+	a.registerManyOrders()
 	a.registerDeclinable()
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "preview-policy", Path: "/v1/policy/preview", Summary: "Show what another policy would do to waiting orders",
@@ -109,9 +112,19 @@ func (a *ordersAPI) getOrder(ctx context.Context, in *orderInput) (*orderOutput,
 	if err != nil {
 		return nil, route.InvalidField("query.wait", err)
 	}
-	s, err := a.find(ctx, in.ID)
+
+	order, p := a.readOrder(ctx, in.ID, in.Seen, wait)
+	if p != nil {
+		return nil, p
+	}
+	return &orderOutput{Body: *order}, nil
+}
+
+// readOrder returns the answer for one id. See await for seen and wait.
+func (a *ordersAPI) readOrder(ctx context.Context, id, seen string, wait time.Duration) (*Order, *route.Problem) {
+	s, err := a.find(ctx, id)
 	if err == nil && wait > 0 {
-		s, err = a.await(ctx, s, in.Seen, wait)
+		s, err = a.await(ctx, s, seen, wait)
 	}
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
@@ -122,7 +135,7 @@ func (a *ordersAPI) getOrder(ctx context.Context, in *orderInput) (*orderOutput,
 	if err != nil {
 		return nil, a.Fault(ctx, "read an order's document", err)
 	}
-	return &orderOutput{Body: Order{Status: s, Version: s.Version(), PayloadSHA256: digest}}, nil
+	return &Order{Status: s, Version: s.Version(), PayloadSHA256: digest}, nil
 }
 
 // documentDigest returns "" if no document is on record. As in the status, the op takes precedence over the request.
@@ -144,6 +157,9 @@ func (a *ordersAPI) documentDigest(ctx context.Context, n op.Nonce) (string, err
 
 // find returns the one order with an id that the caller may see.
 func (a *ordersAPI) find(ctx context.Context, id string) (request.Status, error) {
+	if id == "" || len(id) > maxIDLength { // only in a list. An empty prefix would match every order
+		return request.Status{}, route.InvalidField("path.id", fmt.Errorf("not an id: give 8 to %d digits of a nonce", maxIDLength))
+	}
 	prefix, p := route.ParseID("path.id", id)
 	if p != nil {
 		return request.Status{}, p

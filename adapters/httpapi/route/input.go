@@ -38,13 +38,26 @@ func (Query) Resolve(ctx huma.Context) []error {
 			wrong = append(wrong, &huma.ErrorDetail{Location: "query." + Clip(name), Message: what})
 		}
 		switch values := query[name]; {
+		case len(values) > 1 && takesList(ctx.Operation(), name):
+			add(fmt.Sprintf("given %d times; give it once, and separate its values with commas", len(values)))
+		case len(values) > 1 && name == "id":
+			add(fmt.Sprintf("given %d times; %s", len(values), oneIDAdvice))
 		case len(values) > 1:
-			add(fmt.Sprintf("given %d times; give it once, and separate several values with commas if it takes a list", len(values)))
+			add(fmt.Sprintf("given %d times; give it once", len(values)))
 		case values[0] == "":
 			add("empty; omit it or give a value")
 		}
 	}
 	return wrong
+}
+
+const oneIDAdvice = "this route takes one id. For several, use GET /v1/orders?id=A,B"
+
+// takesList reports whether a query parameter takes several values.
+func takesList(o *huma.Operation, name string) bool {
+	return slices.ContainsFunc(o.Parameters, func(p *huma.Param) bool {
+		return p.In == "query" && p.Name == name && p.Schema != nil && p.Schema.Type == huma.TypeArray
+	})
 }
 
 // NonceInput is the nonce in a path.
@@ -115,6 +128,8 @@ var idForm = regexp.MustCompile(`^\s*([0-9a-f]{8,})[….,:\s]*$`)
 func ParseID(location, s string) (string, *Problem) {
 	if m := idForm.FindStringSubmatch(s); m != nil {
 		return m[1], nil
+	} else if strings.Contains(s, ",") {
+		return "", InvalidField(location, errors.New("not an id: "+oneIDAdvice))
 	} else if s != "" {
 		return "", InvalidField(location, errors.New("not an id: give the first 8 or more digits of a nonce, in lower case"))
 	}

@@ -104,6 +104,7 @@ func readRoutes(w *servicetest.World, nonce string) []string {
 	document, err := json.Marshal(w.Service.API().API.OpenAPI())
 	sitetest.NoError(w.T, errors.Join(err, json.Unmarshal(document, &api)))
 	all := []string{"/v1/stories?guest=911", "/v1/ops?guest=target", "/v1/orders/" + nonce[:8], "/v1/requests/" + nonce[:8]}
+	all = append(all, "/v1/orders?id="+nonce+","+nonce[:8])
 	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
 		if api.Paths[path]["get"] != nil && strings.HasPrefix(path, "/v1/") && path != "/v1/events" && path != "/v1/changes" {
 			all = append(all, strings.NewReplacer("{nonce}", nonce, "{id}", nonce, "{vmid}", "911").Replace(path))
