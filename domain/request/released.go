@@ -114,14 +114,17 @@ func endedAt(in *Streams, shown History) time.Time {
 	return cmp.Or(in.Op.Since, HeaderOf(shown.End).At)
 }
 
-func (r *Request) addApprovals(h History, count gate.Approvals) {
+func (r *Request) addApprovals(h History, count gate.Approvals, s Status) {
 	r.Needed = count.Needed
 	if h.End == nil {
 		r.Missing, r.MaySign = count.Missing, count.MaySign
 	}
 	for i, a := range h.Approvals {
-		// After the end, all signatures are shown that counted then.
-		if h.End != nil || count.Signatures == nil || count.Signatures[i].Fault == "" {
+		counts := count.Signatures == nil || count.Signatures[i].Fault == ""
+		if h.End != nil {
+			counts = h.countedAtEnd(i, s)
+		}
+		if counts {
 			r.Approvals = append(r.Approvals, Approval{Person: a.Person, Key: a.Key, OffWeb: a.OffWeb, At: a.At, By: a.SubmittedBy})
 		}
 	}

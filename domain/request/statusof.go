@@ -172,7 +172,9 @@ func (in *Streams) subject() Status {
 		s.RequestedBy, s.OrderedAt = h.Made.RequestedBy, h.Made.At
 		s.Role, s.StandingOrder, s.ApprovedBy = h.Order.Role, h.Order.StandingOrder, slices.Clone(in.Standing.SignedBy)
 		for _, a := range h.Approvals {
-			s.addApprover(a.Person)
+			if !slices.Contains(in.revoked, a.Key) {
+				s.addApprover(a.Person)
+			}
 		}
 	}
 
