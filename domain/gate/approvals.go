@@ -112,7 +112,7 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	}
 
 	slices.Sort(a.MaySign)
-	a.Missing = missing(people, offWeb)
+	a.Missing = missing(people, offWeb, len(n.signers))
 	if left < people || leftOffWeb < offWeb {
 		a.Missing += ", but too few other people can: the role needs more holders with valid keys"
 	}
@@ -154,7 +154,12 @@ func (p *Policy) Shortages(now time.Time) []string {
 }
 
 // missing says how many people still have to sign.
-func missing(people, offWeb int) string {
+func missing(people, offWeb, signed int) string {
+	count := countPeople
+	if signed > 0 {
+		count = countMorePeople
+	}
+
 	switch {
 	case offWeb == 0:
 		return count(people) + " must sign"
@@ -164,7 +169,7 @@ func missing(people, offWeb int) string {
 	return count(offWeb) + " must sign off the web (with another key than a passkey)"
 }
 
-func count(people int) string {
+func countMorePeople(people int) string {
 	if people == 1 {
 		return "1 more person"
 	}

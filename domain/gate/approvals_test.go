@@ -19,7 +19,7 @@ func TestCountApprovals(t *testing.T) {
 		missing string
 		maySign []string
 	}{
-		"no signature": {nil, nil, nil, false, "2 more people must sign", []string{"alice", "bob", "carol"}},
+		"no signature": {nil, nil, nil, false, "2 people must sign", []string{"alice", "bob", "carol"}},
 		"one of two":   {nil, []signedop.Signer{alice}, []gate.Fault{""}, false, "1 more person must sign", []string{"bob", "carol"}},
 		"two of two":   {nil, []signedop.Signer{alice, bob}, []gate.Fault{"", ""}, true, "", nil},
 		"one person twice": {
@@ -40,14 +40,14 @@ func TestCountApprovals(t *testing.T) {
 			nil,
 			[]signedop.Signer{erin},
 			[]gate.Fault{gate.Fault(gate.KeyExpired)},
-			false, "2 more people must sign",
+			false, "2 people must sign",
 			[]string{"alice", "bob", "carol"},
 		},
 		"a stranger": {
 			nil,
 			[]signedop.Signer{stranger},
 			[]gate.Fault{gate.Fault(gate.UnknownKey)},
-			false, "2 more people must sign",
+			false, "2 people must sign",
 			[]string{"alice", "bob", "carol"},
 		},
 		"who holds no role": {
@@ -55,14 +55,14 @@ func TestCountApprovals(t *testing.T) {
 			[]signedop.Signer{frank},
 			[]gate.Fault{gate.NotAHolder},
 			false,
-			"2 more people must sign",
+			"2 people must sign",
 			[]string{"alice", "bob", "carol"},
 		},
 		"the requester": {
 			func(r *request) { r.order.RequestedBy = "Alice" },
 			[]signedop.Signer{alice},
 			[]gate.Fault{gate.SelfApproval},
-			false, "2 more people must sign",
+			false, "2 people must sign",
 			[]string{"bob", "carol"},
 		},
 		"the requester, who counts": {
@@ -75,14 +75,14 @@ func TestCountApprovals(t *testing.T) {
 			func(r *request) { r.order.Role = "touched" },
 			[]signedop.Signer{alice},
 			[]gate.Fault{gate.NoTouch},
-			false, "1 more person must sign",
+			false, "1 person must sign",
 			[]string{"carol"},
 		},
 		"without a PIN": {
 			func(r *request) { r.order.Role = "verified" },
 			[]signedop.Signer{carol},
 			[]gate.Fault{gate.NoPIN},
-			false, "1 more person must sign",
+			false, "1 person must sign",
 			[]string{"carol"},
 		},
 		"too few other people can": {
@@ -131,7 +131,7 @@ func TestApprovalsOffTheWeb(t *testing.T) {
 		missing string
 		maySign []string
 	}{
-		"no signature": {nil, false, "2 more people must sign, 1 of them off the web", []string{"alice", "bob", "carol"}},
+		"no signature": {nil, false, "2 people must sign, 1 of them off the web", []string{"alice", "bob", "carol"}},
 		"a passkey": {
 			[]signedop.Signer{ofAlice}, false, "1 more person must sign off the web", []string{"alice", "bob", "carol"},
 		},
