@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
@@ -128,5 +129,20 @@ func TestNoWithoutAKeepNamesTheFreeze(t *testing.T) {
 			askRemoval(w, op.QEMU, 200)
 			run(w, line, 0, "writ freeze")
 		}
+	})
+}
+
+func TestDeclineByIDAfterAToolsShutdownNamesTheFreeze(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		addShop(w, 200)
+		w.Sim.PowerGuest(200, true)
+		w.Allow(signedop.On{VMIDs: []string{"200"}}, signedop.Only{}, 5, op.GuestShutdown, op.GuestDestroy)
+		callOnShop(w, "POST", "/status/shutdown")
+
+		id := get[ops.OpList](w, "/v1/ops?guest=200").Ops[0].Nonce
+		run(w, "decline "+id, 3, "writ freeze")
+		run(w, "decline --json "+id, 3, "writ freeze")
 	})
 }

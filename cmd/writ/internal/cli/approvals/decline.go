@@ -100,6 +100,7 @@ func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, r
 	for _, s := range selections {
 		all.addRemainder(s)
 	}
+	all.warnOfEndedStop(ctx, c)
 	a.printRemainder(all.remainder)
 
 	if unfound == nil {

@@ -1,12 +1,16 @@
 package approvals
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // toolWarning follows a no to a guest that has recorded no keep. It needs no lookup, which could fail or take long.
@@ -32,6 +36,25 @@ func (all *outcomes) addRemainder(s apiclient.Selection) {
 	}
 	if s.IsGuest && !slices.ContainsFunc(all.Requests, keptGuest) {
 		all.Warning = toolWarning
+	}
+}
+
+// warnOfEndedStop adds the warning if a no came after a guest's shutdown had succeeded. Such a no isn't recorded, so it doesn't stop
+// the destroy that a tool sends next.
+func (all *outcomes) warnOfEndedStop(ctx context.Context, c *apiclient.Client) {
+	ctx, cancel := context.WithTimeout(apiclient.Once(ctx), route.BriefRead)
+	defer cancel()
+
+	for _, o := range all.Requests {
+		if all.Warning != "" || o.Code != console.ExitInFlight {
+			continue
+		}
+
+		s, err := c.API().Order(ctx, string(o.Order), "")
+		isStop := s.Class == op.GuestShutdown || s.Class == op.GuestStop
+		if err != nil || (isStop && s.Outcome == request.OutcomeSucceeded) { // if unknown, the warning does no harm
+			all.Warning = toolWarning
+		}
 	}
 }
 
