@@ -30,7 +30,8 @@ people: {} # remove {} when you add people
 
 # What people may order together: quorum of the holders must sign. The requester's signature only
 # counts with requester_counts: true. For one person: holders: [alice], quorum: 1,
-# requester_counts: true.
+# requester_counts: true. For two signatures, enrol the second person (writ people add-key). Then,
+# in every role, add them to holders and raise quorum to 2.
 roles: {} # remove {} when you add roles
 #  operator:
 #    holders: [alice, bob, carol]

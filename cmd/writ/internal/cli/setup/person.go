@@ -86,6 +86,18 @@ var (
 	noRoles  = regexp.MustCompile(`(?m)^roles: \{\} *(#.*)?(\n|\z)`)
 )
 
+// emptyKeyWithExample matches people and roles in the template, with the commented examples below them.
+var emptyKeyWithExample = regexp.MustCompile(`(?m)^\w+: \{\}.*\n((?:#  .*\n)+)`)
+
+// withoutExamples removes the template's examples of people and roles, unless they were edited. Beside real ones, uncommenting them
+// would define keys twice.
+func withoutExamples(policy string) string {
+	for _, m := range emptyKeyWithExample.FindAllStringSubmatch(initPolicy, -1) {
+		policy = strings.Replace(policy, m[1], "", 1)
+	}
+	return policy
+}
+
 // enrol adds the person to the policy file, with roles that only need their signature.
 func (p firstPerson) enrol(policyPath string) error {
 	change, err := policychange.Against(policyPath, nil, policychange.Options{})
@@ -100,6 +112,7 @@ func (p firstPerson) enrolIn(change *policychange.Change) error {
 	if p.stay > 0 {
 		roles = undoHint.ReplaceAllString(roles, "")
 	}
+	change.Text = withoutExamples(change.Text)
 	change.Text = noPeople.ReplaceAllLiteralString(change.Text, config.Enrolment(p.name, p.line, signedop.SSH))
 	change.Text = noRoles.ReplaceAllLiteralString(change.Text, roles)
 	if doc := change.Document(); change.Err == nil && (len(doc.People) == 0 || len(doc.Roles) == 0) {

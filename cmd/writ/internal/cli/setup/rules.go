@@ -63,6 +63,7 @@ func openPolicy(ctx context.Context, c *config.Config, o policychange.Options) (
 }
 
 func (p policyDraft) addRoles(person, vmids string) {
+	p.Text = withoutExamples(p.Text)
 	p.Set(strings.NewReplacer("@person@", yamledit.Word(person), "@vmids@", vmids).Replace(guidedRoles), "roles")
 }
 

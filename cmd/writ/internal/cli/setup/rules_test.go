@@ -51,6 +51,16 @@ func gatewayClasses(t *testing.T) (classes []op.Class) {
 	return classes
 }
 
+func TestFirstRolesReplaceTheExamples(t *testing.T) {
+	p, err := readPolicyDraft(writtest.File(t, "policy.yaml", initPolicy))
+	must(t, err)
+	p.addRoles("alice", allGuests)
+
+	if strings.Contains(p.Text, "#  operator:") || strings.Contains(p.Text, "#  alice:") {
+		t.Errorf("uncommenting would define a key twice:\n%s", p.Text)
+	}
+}
+
 func TestPolicyCoversEveryClassOfGateway(t *testing.T) {
 	p := defaultPolicy(t, allGuests)
 	for _, c := range gatewayClasses(t) {
