@@ -26,6 +26,7 @@ type Session struct {
 	URL        string        `json:"url,omitempty" doc:"The service's public URL. Sign-in links and passkeys use it."`
 	ProxmoxURL string        `json:"proxmox_url,omitempty" doc:"The URL of the Proxmox VE web interface."`
 	RecycleBin bool          `json:"recycle_bin,omitzero" doc:"The policy uses the recycle bin (undo), or the bin holds guests."`
+	Tokenless  bool          `json:"tokenless,omitzero" doc:"Only on the socket: the service was started without tokens, so it lets in every local user."`
 }
 
 type sessionOutput struct{ Body Session }
@@ -168,6 +169,7 @@ func (a *API) session(ctx context.Context, c route.Caller) Session {
 		Name: c.Name, Person: c.Owner, Scopes: c.Scopes, By: c.By,
 		Audience: a.cfg.Audience, Ledger: string(a.cfg.Ledger.LedgerID()), URL: a.cfg.Callers.URL, ProxmoxURL: a.cfg.ProxmoxURL,
 		RecycleBin: a.cfg.Requests != nil && a.cfg.Requests.UsesBin(ctx),
+		Tokenless:  c.By == route.BySocket && !a.Callers.Identified(),
 	}
 	if !c.Until.IsZero() {
 		s.Until = c.Until.UTC()

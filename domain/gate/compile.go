@@ -385,7 +385,7 @@ func (c *compiler) duration(path, s string, from, to time.Duration) time.Duratio
 	case s == "":
 		c.problem(path, "missing: give a duration from %s to %s, such as 24h", text.FormatDuration(from), text.FormatDuration(to))
 	case err != nil:
-		c.problem(path, "%s is not a duration, such as 90m, 24h or 7d", quote(s))
+		c.problem(path, "%s is not a duration, such as %s", quote(s), text.DurationExamples(s, "90m, 24h or 7d"))
 	case d < from || d > to || d%time.Second != 0:
 		c.problem(path, "%s is not from %s to %s in whole seconds", quote(s), text.FormatDuration(from), text.FormatDuration(to))
 	}

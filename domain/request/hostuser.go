@@ -47,14 +47,14 @@ func IsHostUserOf(hostUser, person string) bool {
 }
 
 // hasUnknownRequester reports whether a request needs a second person, and comes from a login that matches no one in the policy. The
-// gate then can't rule out the requester's own approval. A token doesn't count as a login.
+// gate then can't rule out the requester's own approval. A token doesn't count as a login, but a caller without one does.
 func (h History) hasUnknownRequester(p *gate.Policy) bool {
 	if p == nil || h.isStanding() || h.End != nil {
 		return false
 	}
 	by := h.Made.AskedBy
 	_, _, isClick := DecodeClick(h.Order.Reason)
-	if isLogin := isClick || IsClaim(by) || (isHostUser(by) && !strings.Contains(by, "!")); !isLogin {
+	if isLogin := isClick || isSharedLogin(by) || (isHostUser(by) && !strings.Contains(by, "!")); !isLogin {
 		return false
 	}
 	policy := p.Document()

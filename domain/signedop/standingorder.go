@@ -10,6 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 const (
@@ -108,7 +109,8 @@ func (l Limit) Period() (time.Duration, error) {
 	}
 	period := time.Duration(n) * unit
 	if n == 0 || period < MinLimitPer || period > MaxLimitPer {
-		return 0, fmt.Errorf("%s is not a time from 10m to 366d in whole minutes, hours or days, such as 90m, 1h or 7d", quote(l.Per))
+		return 0, fmt.Errorf("%s is not a time from 10m to 366d in whole minutes, hours or days, such as %s",
+			quote(l.Per), text.DurationExamples(l.Per, "90m, 1h or 7d"))
 	}
 	return period, nil
 }

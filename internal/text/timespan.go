@@ -21,7 +21,7 @@ func ParseDuration(text string) (time.Duration, error) {
 		return d, nil
 	}
 
-	wrong := fmt.Errorf("%q is not a duration such as 90m, 24h, 30d or 2w", text)
+	wrong := fmt.Errorf("%q is not a duration such as %s", text, DurationExamples(text, "90m, 24h, 30d or 2w"))
 	m := inDays.FindStringSubmatch(text)
 	if m == nil {
 		return 0, wrong
@@ -44,6 +44,17 @@ func ParseDuration(text string) (time.Duration, error) {
 		return 0, wrong
 	}
 	return time.Duration(days)*24*time.Hour + rest, nil
+}
+
+var inMonths = regexp.MustCompile(`\d *(M$|(?i:mo|mth))`)
+
+// DurationExamples returns the examples for the error about an invalid duration: the usual ones, unless it is meant as months.
+// People would take an example in minutes, such as 90m, for months.
+func DurationExamples(typed, usual string) string {
+	if inMonths.MatchString(typed) {
+		return "30d: write months as days"
+	}
+	return usual
 }
 
 // FormatDuration returns a duration of at least 0 as people write it: 90s is 1m30s, and 48h or more are in days.

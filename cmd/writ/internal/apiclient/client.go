@@ -39,6 +39,7 @@ type Client struct {
 	fallback *socket
 	// packaged means that the service is this machine's, and that systemd runs it.
 	packaged bool
+	canActAs bool // see CanActAs
 }
 
 func newHTTP(t *http.Transport) *http.Client {

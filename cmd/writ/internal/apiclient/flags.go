@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -101,12 +102,17 @@ func (f *Flags) locate() (local bool, err error) {
 		}
 	}
 
-	if f.local == nil {
-		f.URL = "http://" + cmp.Or(os.Getenv(config.ListenVariable), config.DefaultListen)
-	} else {
+	if f.local != nil {
 		f.URL = ListensAt(f.local)
+		return true, nil
 	}
-	return f.local != nil, nil
+
+	listen := cmp.Or(os.Getenv(config.ListenVariable), config.DefaultListen)
+	if _, err := strconv.Atoi(listen); err == nil {
+		return false, fmt.Errorf("%s: %q is only a port: write 127.0.0.1:%[2]s", config.ListenVariable, listen)
+	}
+	f.URL = "http://" + listen
+	return false, nil
 }
 
 // prefersConfig reports whether a configuration has priority over a login. Commands that are meant for a trial must
@@ -141,6 +147,7 @@ func (f Flags) Open() (*Client, error) {
 		return c, err
 	}
 
+	c.canActAs = !hasCredentials
 	c.packaged = f.local.Source == config.PackagedPath && files.Stat("/run/systemd/system") != nil
 	if f.usesSocket() {
 		c.socket = newSocket(f.local.SocketPath(), f.person)
@@ -149,6 +156,9 @@ func (f Flags) Open() (*Client, error) {
 	}
 	return c, nil
 }
+
+// CanActAs reports whether the same command line would work with --as.
+func (c *Client) CanActAs() bool { return c.canActAs }
 
 // WithClient returns a RunE that opens the client and passes it to run.
 func (f *Flags) WithClient(run func(ctx context.Context, c *Client, args []string) error) func(*cobra.Command, []string) error {

@@ -26,7 +26,7 @@ type Duration time.Duration
 func (d *Duration) UnmarshalText(value []byte) error {
 	v, err := text.ParseDuration(string(value))
 	if err != nil || v <= 0 {
-		return fmt.Errorf("%q is not a duration such as 90s, 2m or 1d", value)
+		return fmt.Errorf("%q is not a duration such as %s", value, text.DurationExamples(string(value), "90s, 2m or 1d"))
 	}
 	*d = Duration(v)
 	return nil
@@ -39,7 +39,7 @@ type DurationOrNone time.Duration
 func (d *DurationOrNone) UnmarshalText(value []byte) error {
 	v, err := text.ParseDuration(string(value))
 	if err != nil || v < 0 {
-		return fmt.Errorf("%q is neither 0 nor a duration such as 90s, 2m or 1d", value)
+		return fmt.Errorf("%q is neither 0 nor a duration such as %s", value, text.DurationExamples(string(value), "90s, 2m or 1d"))
 	}
 	*d = DurationOrNone(v)
 	return nil

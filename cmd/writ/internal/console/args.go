@@ -183,7 +183,7 @@ func flagError(cmd *cobra.Command, err error) error {
 
 	takes := map[string]string{
 		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number",
-		"duration": "a duration such as 5m, 12h, 14d or 2w", "bool": "true or false",
+		"duration": "a duration such as " + text.DurationExamples(wrong.GetValue(), "5m, 12h, 14d or 2w"), "bool": "true or false",
 	}[wrong.GetFlag().Value.Type()]
 	if takes == "" {
 		return err

@@ -214,7 +214,7 @@ func sceneRedelivered() scene {
 					others++
 				}
 			}
-			w.show.say("%d submissions at once: %d reported success, and %d did not", deliveries, done, others)
+			w.show.say("%d submissions at once: %d got the result of the same single destroy, and %d did not", deliveries, done, others)
 
 			if later, err = w.deliver(ctx, doc.Intent(), writ); err != nil {
 				return err

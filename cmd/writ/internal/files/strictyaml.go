@@ -165,6 +165,8 @@ func (y *YAMLFile) syntaxError(err error) error {
 		e.Why, e.Hint = "a tab where YAML wants spaces", "indent with two spaces"
 	case strings.HasPrefix(strings.TrimSpace(line), "```"):
 		e.Why, e.Hint = "this line belongs to the page that the text was copied from", "remove it"
+	case strings.Contains(why, "unknown anchor"):
+		e.Hint = `put a value that begins with * in quotes, as in "*-test"`
 	case strings.Contains(why, "could not find expected ':'"): // found after the line
 		e.Why, e.Hint = "a key without a value, here or on a line above", "write a space after each colon, as in key: value"
 	case strings.Contains(why, "mapping values are not allowed"), strings.Contains(why, "did not find expected key"),
@@ -294,6 +296,13 @@ func hintForKey(n *yaml.Node, unknown, path string, fields []YAMLField) string {
 	for i, f := range fields {
 		known[i] = f.Name
 	}
+
+	if first, rest, isDotted := strings.Cut(unknown, "."); isDotted && slices.Contains(known, first) {
+		return fmt.Sprintf("write %s: on its own line, and %s: indented below it", first, rest)
+	}
+	if parent := parentOfKey(unknown, fields); parent != "" && path != "" { // at the top, it may be the wrong file
+		return "it belongs below " + JoinKey(path, parent)
+	}
 	if meant := text.Nearest(unknown, known); meant != "" {
 		return fmt.Sprintf("did you mean %q?", meant)
 	}
@@ -304,6 +313,20 @@ func hintForKey(n *yaml.Node, unknown, path string, fields []YAMLField) string {
 		}
 	}
 	return "is this the right file? " + hint
+}
+
+// parentOfKey returns the first field that has a key directly below it, or in its items. It returns "" if there is none.
+func parentOfKey(key string, fields []YAMLField) string {
+	for _, f := range fields {
+		t := f.Type
+		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+			t = t.Elem()
+		}
+		if t.Kind() == reflect.Struct && slices.ContainsFunc(YAMLFields(t), func(inner YAMLField) bool { return inner.Name == key }) {
+			return f.Name
+		}
+	}
+	return ""
 }
 
 // pairs iterates over the keys and values of a mapping.

@@ -36,7 +36,10 @@ func EffectOfReload(ctx context.Context, conf *config.Config, now time.Time) Eff
 		return Effect{}
 	}
 	c.service = service
-	return c.Effect(ctx, now)
+
+	e := c.Effect(ctx, now)
+	e.RunningPolicy = inForce.Document()
+	return e
 }
 
 // readInForce returns the policy in force, or nil if none is on record, and the client of the service, if that is running. It tries

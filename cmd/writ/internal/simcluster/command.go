@@ -24,7 +24,8 @@ func NewCommand(c *console.Console) *cobra.Command {
 		Long: `Runs a Proxmox VE cluster that exists only in memory, until it is interrupted. Below /sim/ it has
 an interface for tests: GET /sim/guests, /sim/effects (what really happened), /sim/requests,
 POST /sim/faults, /sim/upgrade ({"release": "9.3"}) and /sim/options ({"next-id": "unique=1"}).
-It has no authentication, so keep it on loopback.
+POST /sim/nodes/NODE switches a node off with {"up": false}, and on again with {"up": true}.
+The interface has no authentication, so keep it on loopback.
 
 With --dir it writes the files that clients need to a folder, which writ init --pvesim reads.
 Started again with the same folder, it uses the same address, and all guests exist again.

@@ -48,6 +48,9 @@ func FindGuest(all []NamedGuest, given string) (op.Guest, error) {
 	case 1:
 		return found, nil
 	case 0:
+		if strings.ContainsAny(strings.TrimSpace(given), "\r\n") {
+			return op.Guest{}, fmt.Errorf("%w %q: that has several lines, so give each guest as its own argument", ErrNoSuchGuest, given)
+		}
 		if near := text.Nearest(given, names); near != "" {
 			return op.Guest{}, fmt.Errorf("%w %q; did you mean %s?", ErrNoSuchGuest, given, near)
 		}

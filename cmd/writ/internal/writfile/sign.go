@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"time"
@@ -71,11 +72,19 @@ type SignedFile struct {
 	PAE        string    `json:"pae_file,omitempty"`
 	Warnings   []string  `json:"warnings,omitempty"` // by the configuration's policy, if there is one
 
-	Of *File `json:"-"`
+	Of             *File `json:"-"`
+	WouldBeRefused bool  `json:"-"` // by that policy; a warning says why
 }
 
 // Text prints the result, and what to do next.
 func (s *SignedFile) Text(w io.Writer) {
+	if s.WouldBeRefused && len(s.SignedBy) > 0 {
+		fmt.Fprintf(w, "%s: signed with %s.\n", s.File, s.SignedBy[0])
+		console.PrintWarnings(w, s.Warnings)
+		fmt.Fprintln(w, "Next: sign a writ that the policy allows, such as with another --role. writ policy show lists who may do what")
+		return
+	}
+
 	s.Of.SignedText(w, s.File, s.PAE)
 	console.PrintWarnings(w, s.Warnings)
 }

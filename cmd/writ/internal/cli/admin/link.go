@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"time"
@@ -23,7 +24,7 @@ type linkView struct {
 }
 
 // createLink creates a link that signs a browser in as the caller of entry.
-func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry) error {
+func (a *app) createLink(ctx context.Context, f tokenFlags, c *config.Config, entry config.TokenEntry) error {
 	page, err := c.PageURL()
 	if err != nil {
 		return err
@@ -46,7 +47,7 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 		Owner:    entry.Owner,
 		File:     f.out,
 		Until:    until,
-		Warnings: ownerWarnings(c, entry.Owner),
+		Warnings: append(ownerWarnings(c, entry.Owner), restartWarnings(ctx, c)...),
 	}
 	if f.out == "" {
 		v.Link = link

@@ -112,7 +112,7 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 		return err
 	default:
 		s.OK = true
-		s.Warnings = append(append(s.Warnings, policy.Warnings()...), policy.Shortages(a.Now())...)
+		s.Warnings = append(s.Warnings, warningsAbout(policy, a.Now())...)
 		s.Powers = gate.PowersOf(gate.Situation{Policy: policy, Now: a.Now()}).Statements(a.Now())
 		s.AtOnce = policy.UndoGaps()
 		s.fill(a.Now(), policy.Document())
@@ -125,6 +125,25 @@ func (a *app) policyCheck(ctx context.Context, path string) error {
 		s.text(console.SafeWriter{W: w}, err)
 		s.Reload.Print(w)
 	})
+}
+
+// warningsAbout describes the valid parts of a policy that may be mistakes.
+func warningsAbout(policy *gate.Policy, now time.Time) []string {
+	doc := policy.Document()
+	all := append(policy.Warnings(), policy.Shortages(now)...)
+	for _, undercut := range doc.Undercuts() {
+		all = append(all, undercut+": demand as much in the weaker role, or take that out of it")
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(doc.Roles)) {
+		for i, rule := range doc.Roles[name].Allow {
+			if undo, err := text.ParseDuration(rule.Undo); err == nil && undo < time.Hour {
+				all = append(all, fmt.Sprintf("roles.%s.allow[%d].undo: %s leaves only %s to keep a guest. "+
+					"For months, write days, such as 90d", name, i, rule.Undo, text.DurationInWords(undo)))
+			}
+		}
+	}
+	return all
 }
 
 func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
@@ -229,7 +248,7 @@ func (s policySummary) text(w io.Writer, err error) {
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s\n", warning)
 	}
-	for i, f := range s.Features {
+	for i, f := range s.newFeatures() {
 		if i == 0 {
 			fmt.Fprint(w, "\nOnce it is in force, "+
 				"there is no simple way back to an older version that can't read these (docs/upgrade.md):\n")
@@ -239,6 +258,14 @@ func (s policySummary) text(w io.Writer, err error) {
 
 	fmt.Fprint(w, "\nFor the standing orders in force, see writ policy show. For rights on the host itself, see writ doctor --bypass.\n")
 	fmt.Fprintf(w, "\n%s: no errors.\n", s.File)
+}
+
+// newFeatures leaves out the features that the running service's policy already has.
+func (s policySummary) newFeatures() []policyFeature {
+	inForce := feature.OfPolicy(s.Reload.RunningPolicy)
+	return slices.DeleteFunc(slices.Clone(s.Features), func(f policyFeature) bool {
+		return slices.ContainsFunc(inForce, func(used *feature.Feature) bool { return used.Name == f.Name })
+	})
 }
 
 // powersText lists some powers below a title, if there are any.

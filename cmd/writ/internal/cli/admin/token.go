@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -106,7 +108,7 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
   writ token create claude --scope agent --owner alice --out claude.token
   writ token create alice --web`,
 		Args: console.OneArg("the caller's name"),
-		RunE: func(_ *cobra.Command, args []string) error { return a.createToken(f, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.createToken(cmd.Context(), f, args[0]) },
 	}
 
 	config.RegisterFlag(cmd.Flags(), &f.config)
@@ -121,7 +123,7 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
 	return cmd
 }
 
-func (a *app) createToken(f tokenFlags, name string) error {
+func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error {
 	if err := signedop.CheckName(name); err != nil {
 		return console.Usagef("%v", err)
 	}
@@ -161,7 +163,7 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	}
 
 	if f.web {
-		return a.createLink(f, c, entry)
+		return a.createLink(ctx, f, c, entry)
 	}
 
 	secret := config.NewSecret()
@@ -173,7 +175,7 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	}
 
 	v := viewToken(entry, a.Now())
-	v.Warnings = ownerWarnings(c, entry.Owner)
+	v.Warnings = append(ownerWarnings(c, entry.Owner), restartWarnings(ctx, c)...)
 	v.File = f.out
 	if f.out == "" {
 		v.Token = secret
@@ -194,6 +196,22 @@ func ownerWarnings(c *config.Config, owner string) []string {
 			"create the token with their name as the policy spells it. Otherwise they can approve their own requests", owner)}
 	}
 	return nil
+}
+
+// restartWarnings warns if the running service was started without tokens. Only a restart applies the key tokens_file.
+func restartWarnings(ctx context.Context, c *config.Config) []string {
+	ctx, cancel := context.WithTimeout(ctx, 2*route.BriefRead)
+	defer cancel()
+
+	service, err := apiclient.Local(c)
+	if err != nil {
+		return nil
+	}
+	if session, err := service.Session(ctx); err != nil || !session.Tokenless {
+		return nil
+	}
+	return []string{"the service was started without tokens, so every user of this machine still has all scopes. " +
+		"Restart the service to turn tokens on"}
 }
 
 func createdText(w io.Writer, v tokenView) {

@@ -97,6 +97,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	}
 
 	v.printForApprover(a.Err, a.Now())
+	a.warnOfNameless(c, &r)
 	switch {
 	case v.differs != "":
 		return fmt.Errorf("nothing is signed: %s. Tell the service's administrator", v.differs)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -122,12 +124,21 @@ func (f *requestFlags) findGuests(ctx context.Context, names []string) error {
 		f.what.SetGuests(guests...)
 	}
 
-	mayBeSplit := len(names) > 1 && len(strings.Fields(f.reason)) == 1
-	if mayBeSplit && errors.Is(err, writfile.ErrNoSuchGuest) {
+	if !errors.Is(err, writfile.ErrNoSuchGuest) {
+		return err
+	}
+
+	if at := slices.IndexFunc(names, vmidList.MatchString); at >= 0 {
+		return fmt.Errorf("%w\nFor a list of numbers, write --qemu %[2]s, or --lxc %[2]s for containers", err, names[at])
+	}
+	if mayBeSplit := len(names) > 1 && len(strings.Fields(f.reason)) == 1; mayBeSplit {
 		return fmt.Errorf("%w\nIf that word belongs to --reason, put the whole reason in quotes", err)
 	}
 	return err
 }
+
+// vmidList matches lists such as 105,110-115. An argument is never expanded, because a guest may have such a name.
+var vmidList = regexp.MustCompile(`^\d+([,-]\d+)+$`)
 
 // bodies returns the body of each request.
 func (f *requestFlags) bodies() ([]client.Request, error) {
@@ -173,6 +184,7 @@ func (a *app) request(ctx context.Context, c *apiclient.Client, f requestFlags, 
 		}
 	}
 	err := a.showRequest(made, show)
+	a.warnOfNameless(c, made.Request)
 	if made.Code == console.ExitRefused && !a.JSON {
 		adviseOnParams(ctx, console.SafeWriter{W: a.Err}, c, &f.what, body.Intent)
 	}
@@ -197,19 +209,22 @@ func (a *app) request(ctx context.Context, c *apiclient.Client, f requestFlags, 
 // requestSeveral makes a request for each guest.
 func (a *app) requestSeveral(ctx context.Context, c *apiclient.Client, bodies []client.Request) error {
 	var all outcomes
-	var made []string
+	var made []*requests.OpRequest
+	var ids []string
 	for _, body := range bodies {
 		o := makeRequest(ctx, c, body)
 		if o.Request != nil {
-			made = append(made, op.Nonce(o.Request.Nonce).Short())
+			made = append(made, o.Request)
+			ids = append(ids, op.Nonce(o.Request.Nonce).Short())
 		}
 		if err := a.addOutcome(&all, o, requestedText); err != nil {
 			return err
 		}
 	}
 	if len(made) > 0 && !a.JSON {
-		fmt.Fprintf(a.Out, "Next: they run writ approve %s --key FILE\n", strings.Join(made, " "))
+		fmt.Fprintf(a.Out, "Next: they run writ approve %s --key FILE\n", strings.Join(ids, " "))
 	}
+	a.warnOfNameless(c, made...)
 	return a.showOutcomes(all)
 }
 

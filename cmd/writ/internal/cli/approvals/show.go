@@ -35,6 +35,7 @@ func newRequestsShowCmd(a *app) *cobra.Command {
 					fmt.Fprintln(w)
 					endedText(console.SafeWriter{W: w}, &v.said)
 				}
+				a.warnOfNameless(c, &v.said)
 			})
 		}),
 	}

@@ -71,6 +71,13 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 	if len(open) == 0 {
 		return console.ExitWith(console.ExitOK)
 	}
+
+	said := make([]*requests.OpRequest, len(open))
+	for i, v := range open {
+		said[i] = &v.said
+	}
+	a.warnOfNameless(c, said...)
+
 	if len(open) > signedop.MaxBatch {
 		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps",
 			len(open), signedop.MaxBatch)

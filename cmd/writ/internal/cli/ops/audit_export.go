@@ -45,7 +45,7 @@ FILE-changes, and writ audit verify --export FILE checks them as well.
 
 An export contains complete writs, including those that can still be submitted. Protect it like
 the ledger.`,
-		Args: console.NoArgs,
+		Args: checkExportArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := errors.Join(console.OneOf(cmd, "store", "url"), console.NotEmpty(cmd, "store", "url")); err != nil {
 				return err
@@ -266,4 +266,15 @@ func continueExport(f *os.File, w io.Writer, ledger eventstore.LedgerID) (*audit
 		err = fmt.Errorf("it is an export of ledger %s, and this is ledger %s: move it away", x.LedgerID(), ledger)
 	}
 	return x, good, err
+}
+
+// checkExportArgs rejects arguments. It takes a single one for the file to write, unless that is a folder.
+func checkExportArgs(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return console.NoArgs(cmd, args)
+	}
+	if info := files.Stat(args[0]); info != nil && info.IsDir() {
+		return console.NoArgs(cmd, args)
+	}
+	return console.Usagef("%s takes no argument: to write %q, put --out before it", cmd.CommandPath(), args[0])
 }

@@ -13,7 +13,10 @@ type app struct{ *console.Console }
 // Commands returns the commands.
 func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
-	events := &cobra.Command{Use: "events", Short: "Follow the ledger"}
+	const useTail = "To follow the ledger, run writ events tail --follow"
+	events := &cobra.Command{
+		Use: "events", Short: "Follow the ledger", Annotations: console.FlagHints{"--follow": useTail, "--f": useTail},
+	}
 	events.AddCommand(newEventsTailCmd(a), newEventsSchemasCmd(a))
 	return []*cobra.Command{
 		newOpsCmd(a), newChangesCmd(a), newSubmitCmd(a), newVoidCmd(a), newRecoveryCmd(a), newAppliedCmd(a), newAuditCmd(a), events,

@@ -146,6 +146,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		Retired:  retired,
 		Warnings: e.hostWarnings(ctx, doc.Roles[role], second),
 	}
+	r.Warnings = append(r.Warnings, e.namelessWarnings(doc.Roles[cmp.Or(role, ownerrole.Role)], second)...)
 	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
 	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
@@ -193,8 +194,7 @@ func (a *app) openEnrolment(ctx context.Context, f inviteFlags, person string) (
 		return e, err
 	}
 	if _, err := e.conf.PageURL(); !f.noPasskey && (err != nil || e.conf.TokensFile == "") {
-		return e, errors.New("the service has no page that people can sign in to: " +
-			"run writ setup, and answer its question about the certificate")
+		return e, noSignInError(e.conf)
 	}
 	if e.policy, err = openPolicy(ctx, e.conf, f.policy); err != nil {
 		return e, err
@@ -210,6 +210,16 @@ func (a *app) openEnrolment(ctx context.Context, f inviteFlags, person string) (
 		_, err = e.service.Policy(ctx)
 	}
 	return e, err
+}
+
+// noSignInError says how to get a passkey although the service can't make a sign-in link.
+func noSignInError(c *config.Config) error {
+	const why = "the service has no page that people can sign in to: run writ setup, and answer its question about the certificate"
+	if c.AuthenticatesCallers() {
+		return errors.New(why)
+	}
+	return errors.New(why + ".\nA browser on this machine needs no sign-in: " +
+		"open the page at localhost, make a passkey under You, and run writ passkey confirm PERSON NUMBER")
 }
 
 // checkCaller rejects the name of a program's or another person's token. The person would sign in with that token's scopes,

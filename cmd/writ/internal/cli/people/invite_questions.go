@@ -56,6 +56,15 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	return second, nil
 }
 
+// namelessWarnings warns if a role demands a second person, but the service doesn't know who the first one is.
+func (e enrolment) namelessWarnings(role gate.Role, second bool) []string {
+	if !second || role.RequesterCounts || e.conf.AuthenticatesCallers() {
+		return nil
+	}
+	return []string{"the service has no tokens, so requests come from " + gate.Tokenless + ", and their authors can approve them. " +
+		"To record who requests, use writ request --as NAME, or give each person a token: see Callers in docs/installing.md"}
+}
+
 // ownerNeedsSecondPerson reports whether the owners can't approve each other's requests to empty the recycle bin.
 func (e enrolment) ownerNeedsSecondPerson() bool {
 	doc := e.policy.Document()

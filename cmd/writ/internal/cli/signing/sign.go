@@ -239,16 +239,26 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 
 // signFile signs and writes a document, and adds the policy's warnings.
 func (a *app) signFile(ctx context.Context, f signFlags, raw []byte) (*writfile.SignedFile, error) {
-	signed, err := f.Sign(ctx, a.Console, raw)
+	unsigned, err := writfile.ParseFile(raw)
 	if err != nil {
 		return nil, err
 	}
 
 	policy := policyOfHost(f.site)
-	signed.Warnings = writfile.Warnings(policy, a.Now(), signed.Of)
-	if why := a.whyRefused(ctx, f.host, policy, signed.Of.Order); why != "" {
-		signed.Warnings = append(signed.Warnings, "the policy would refuse this writ: "+why)
+	var refusal []string
+	if why := a.whyRefused(ctx, f.host, policy, unsigned.Order); why != "" {
+		refusal = []string{"the policy would refuse this writ: " + why}
 	}
+	if !f.Unsigned { // before the signer agrees, and touches a key
+		console.PrintWarnings(console.SafeWriter{W: a.Err}, refusal)
+	}
+
+	signed, err := f.Sign(ctx, a.Console, raw)
+	if err != nil {
+		return nil, err
+	}
+	signed.Warnings = append(writfile.Warnings(policy, a.Now(), signed.Of), refusal...)
+	signed.WouldBeRefused = refusal != nil
 	return signed, nil
 }
 
