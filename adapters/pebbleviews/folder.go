@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -85,6 +86,8 @@ func prepare(disk vfs.FS, dir string) error {
 
 // Delete deletes a folder of views, if it exists. It rejects a folder with other content or another format, and one that is open.
 // It writes no data, so it also works on a full disk. After an interruption, another call removes what is left.
+//
+// A folder that can't be renamed, such as a mount point, stays without any views.
 func Delete(dir string, o Options) error {
 	if err := deleteFolder(o.withDefaults().FS, dir); err != nil {
 		return fmt.Errorf("delete views %s: %w", dir, err)
@@ -97,17 +100,26 @@ func deleteFolder(disk vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkUnlocked(disk, dir); err != nil {
+		return err
+	}
 
+	err = removeWhole(disk, dir)
+	mustStay := errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
+	if mustStay && found != noFolder {
+		return emptyFolder(disk, dir)
+	}
+	return err
+}
+
+// removeWhole removes a folder, and what an interrupted removal has left.
+func removeWhole(disk vfs.FS, dir string) error {
 	trash := beside(disk, dir, "deleted")
 	if err := disk.RemoveAll(trash); err != nil {
 		return err
 	}
-	if found == noFolder {
+	if _, err := disk.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
-	}
-
-	if err := checkUnlocked(disk, dir); err != nil {
-		return err
 	}
 
 	// The new name is durable before anything is removed. Open would reject a folder that has lost its marker or some tables.
@@ -115,6 +127,27 @@ func deleteFolder(disk vfs.FS, dir string) error {
 		return err
 	}
 	return disk.RemoveAll(trash)
+}
+
+// emptyFolder removes everything but the marker.
+func emptyFolder(disk vfs.FS, dir string) error {
+	if err := removeWhole(disk, disk.PathJoin(dir, databaseIn)); err != nil {
+		return err
+	}
+
+	names, err := disk.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if name == markerFile {
+			continue
+		}
+		if err := disk.RemoveAll(disk.PathJoin(dir, name)); err != nil {
+			return err
+		}
+	}
+	return failstop.SyncDir(disk, dir)
 }
 
 // checkUnlocked fails if a store has the folder open.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -133,5 +134,40 @@ func TestDeleteRejectsOpenAndForeignFolders(t *testing.T) {
 	}
 	if entries, err := os.ReadDir(filepath.Dir(filepath.Clean(held))); err != nil || len(entries) > 0 {
 		t.Errorf("got %v (error %v), want nothing left", entries, err)
+	}
+}
+
+func TestDeleteEmptiesFolderThatCannotBeRenamed(t *testing.T) {
+	refusals := map[string]error{"mount point": syscall.EBUSY, "read-only parent": syscall.EROFS, "another's parent": syscall.EACCES}
+	for name, refusal := range refusals {
+		t.Run(name, func(t *testing.T) {
+			disk := vfs.NewCrashableMem()
+			s := open(t, "views", pebbleviews.Options{FS: disk})
+			commit(t, view(t, s, "a"), set("k", "v"))
+			if err := errors.Join(s.Close(), disk.MkdirAll("views/of-the-service", 0o700)); err != nil {
+				t.Fatal(err)
+			}
+			fixed := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if op.Kind == errorfs.OpRename && op.Path == "views" {
+					return refusal
+				}
+				return nil
+			}))
+
+			for range 2 {
+				if err := pebbleviews.Delete("views", pebbleviews.Options{FS: fixed}); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			afterCut := disk.CrashClone(vfs.CrashCloneCfg{})
+			if names, err := afterCut.List("views"); err != nil || len(names) != 1 {
+				t.Errorf("got %v (error %v), want only the marker", names, err)
+			}
+			s = open(t, "views", pebbleviews.Options{FS: afterCut})
+			if got := viewtest.Dump(t, view(t, s, "a"), ""); got != "" {
+				t.Errorf("after a power cut, the view holds %q", got)
+			}
+		})
 	}
 }
