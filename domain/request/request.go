@@ -6,7 +6,7 @@
 //
 // How a request ends follows only from the record of its op (end.go), so the two can't contradict each other, even after a crash
 // between two appends. Withdrawing voids the nonce first, and only succeeds for a waiting guest once its stream shows the keep
-// (keepconfirm.go). An interrupted op is tried again with the same signatures until the document expires.
+// (keep_confirm.go). An interrupted op is tried again with the same signatures until the document expires.
 //
 // The cache (cache.go) only says when to read a request again. Only the limits on open requests are counted from it, so that a
 // flood of requests causes no reads. A request is recorded before its guest's stream names it, so a new leader can find those
