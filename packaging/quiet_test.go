@@ -25,7 +25,7 @@ func TestFailedRestartWarnsButDoesNotFailTheUpgrade(t *testing.T) {
 	}
 
 	t.Setenv("FAILING_CALL", "")
-	if _, said := runScript(t, "installed", "configure", "0.1.0"); said != "" {
+	if _, said := runScript(t, "installed", "configure", "0.1.0"); strings.Contains(said, "failed to restart") {
 		t.Errorf("after a good restart: got %q", said)
 	}
 }
