@@ -89,12 +89,21 @@ func TestSubmitExitCodes(t *testing.T) {
 		"corrupt":         {500, problemOf(500, "corrupt"), 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) { say(w, c.status, c.body) })
+			var submissions atomic.Int32
+			s := serviceThat(t, func(_ int, w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodGet { // the advice for an indeterminate op
+					say(w, 403, problemOf(403, "scope-missing"))
+					return
+				}
+				submissions.Add(1)
+				say(w, c.status, c.body)
+			})
+
 			code, out, errs := runSubmit(t, "--url", s.URL)
 			if code != c.code {
 				t.Errorf("exit code %d, want %d; %s%s", code, c.code, out, errs)
 			}
-			if n := s.got.Load(); n != 1 {
+			if n := submissions.Load(); n != 1 {
 				t.Errorf("sent %d times, want once", n)
 			}
 			if code, out, _ := runSubmit(t, "--json", "--url", s.URL); code != c.code ||
