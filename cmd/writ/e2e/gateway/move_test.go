@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
-	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/request"
@@ -56,8 +55,8 @@ func TestMoveToAnotherMachineKeepsApprovals(t *testing.T) {
 
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
-		r, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "eve"}, sitetest.Destroy105())
-		checktest.Must(t, err)
+		w.Remove(105)
+		r := w.Requests()[0]
 		w.Sign(r)
 		clocktest.Pass(time.Minute)
 
@@ -67,7 +66,7 @@ func TestMoveToAnotherMachineKeepsApprovals(t *testing.T) {
 		followMove(w, carried, onNew)
 		clocktest.Pass(time.Hour)
 
-		status, err := w.Service.Desk.Status(t.Context(), request.Caller{Name: "eve"}, r.Nonce)
+		status, err := w.Service.Desk.Status(t.Context(), request.Caller{Name: "eve", ReadsAll: true}, r.Nonce)
 		checktest.Must(t, err)
 		if !status.WillRun || status.WaitsFor != request.NeedDay || w.Service.Engine.Suspended() != nil {
 			t.Errorf("got %+v, want an approved guest that only waits for its day", status)
