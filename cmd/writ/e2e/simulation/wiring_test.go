@@ -18,6 +18,7 @@ var unwired = map[string]string{
 	"Ended":      "it only spares lists from folding streams",
 	"InBin":      "it only spares removals from reading the host",
 	"MaxPause":   "processes doze to let days pass, which would count as outages",
+	"CheckLists": "there are no views on a disk that could fill up",
 	"UnfrozenAt": "a freeze is a switch here, without events or times",
 	"FrozenAt":   "a freeze is a switch here, without events or times",
 	"Go":         "the scheduler must know every goroutine, or a seed would have several histories",

@@ -44,7 +44,7 @@ func faultsOfTasks() []faultRow {
 					w.node("pve1", pvesim.NodeControl{Up: &off})
 					w.node("pve1", pvesim.NodeControl{Up: &on})
 				},
-				events: taskEnded, end: "task-failed none", because: "has restarted since",
+				events: taskEnded, end: "task-failed unknown", because: "can't rule out that it was repaired",
 			},
 			{
 				name: "pvedaemon restarted before the volumes", set: restart(cluster.StageCheck),

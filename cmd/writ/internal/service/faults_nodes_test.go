@@ -132,7 +132,7 @@ func faultsOfNodes() []faultRow {
 				name: "before it did anything", set: dies(cluster.StageLock),
 				answer: answered(202, "in-flight", "task-running"), queue: "connection refused",
 				then:   func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Up: &on}) },
-				events: taskEnded, end: "task-failed none", because: "has restarted since",
+				events: taskEnded, end: "task-failed unknown", because: "can't rule out that it was repaired",
 			},
 			{
 				name: "with the reply on its way", set: func(w *faultWorld) {
