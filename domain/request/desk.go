@@ -255,7 +255,7 @@ func (d *Desk) leaderEpoch() (uint64, error) {
 // acceptingEpoch is leaderEpoch for calls that can start an op. They also need launching not to be stopped, and room in the ledger.
 func (d *Desk) acceptingEpoch() (uint64, error) { return d.acceptingEpochFor("") }
 
-// leastDemanding stands in for a request's class until the request is loaded. No class needs less room in the ledger.
+// leastDemanding is the class that needs the least room in the ledger. The desk assumes it until it has loaded the request.
 const leastDemanding = op.BackupDelete
 
 // acceptingEpochFor is acceptingEpoch for an op of a known class, which may need less room.

@@ -37,13 +37,19 @@ type availability struct {
 
 // hasImprovedSince reports whether writ itself, the host, a node or a storage has come back.
 func (a availability) hasImprovedSince(earlier availability) bool {
+	if a.failed || earlier.at.IsZero() {
+		return false
+	}
+
+	hostIsBack := earlier.failed
+	writIsBack := earlier.halted && !a.halted
 	nodeIsBack := slices.ContainsFunc(earlier.offline, func(node string) bool { return !slices.Contains(a.offline, node) })
 	storageIsBack := slices.ContainsFunc(a.storages, func(name string) bool { return !slices.Contains(earlier.storages, name) })
 	for at, wasActive := range earlier.asked {
 		storageIsBack = storageIsBack || (!wasActive && a.asked[at])
 	}
-	writIsBack := earlier.halted && !a.halted
-	return !a.failed && !earlier.at.IsZero() && (earlier.failed || writIsBack || nodeIsBack || storageIsBack)
+
+	return hostIsBack || writIsBack || nodeIsBack || storageIsBack
 }
 
 // isHeld reports whether the guest's last try has failed, or the last search for its backup.

@@ -29,7 +29,7 @@ func moveCommands(t *testing.T) (onOld, onNew []string) {
 	return strings.Split(strings.TrimSpace(parts[1]), "\n"), strings.Split(strings.TrimSpace(parts[3]), "\n")
 }
 
-// followMove runs the commands in a folder. The world's own folder stands in for those of the package, and its service for the unit.
+// followMove runs the commands in a folder. It uses the world's folder and service instead of the package's.
 func followMove(w *servicetest.World, dir string, commands []string) {
 	for _, command := range commands {
 		switch {
