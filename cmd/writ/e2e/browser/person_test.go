@@ -77,11 +77,7 @@ func (p *person) note(ev any) {
 			fault += " " + string(a.Value) + a.Description
 		}
 	case *log.EventEntryAdded:
-		// An API that refuses something is no fault: the page says so to the person.
-		refused := e.Entry.Source == log.EntrySourceNetwork &&
-			((strings.Contains(e.Entry.URL, "/v1/") && strings.Contains(e.Entry.Text, "responded with a status of 4")) ||
-				strings.HasSuffix(e.Entry.URL, "/readyz"))
-		if e.Entry.Level != log.EntryLevelError || refused {
+		if e.Entry.Level != log.EntryLevelError || isOrdinaryAnswer(e.Entry) {
 			return
 		}
 		fault = e.Entry.Text + " " + e.Entry.URL
@@ -91,6 +87,21 @@ func (p *person) note(ev any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.faults = append(p.faults, fault)
+}
+
+// isOrdinaryAnswer reports whether the browser has logged an answer that a working service gives, and that the page must explain.
+func isOrdinaryAnswer(e *log.Entry) bool {
+	if e.Source != log.EntrySourceNetwork {
+		return false
+	}
+
+	isRefusal := strings.Contains(e.URL, "/v1/") && strings.Contains(e.Text, "responded with a status of 4")
+
+	// People can approve before the page has read the host. Such a read fails if the op removes the guest in the middle of it.
+	readsHost := strings.Contains(e.URL, "/v1/plan?") || strings.Contains(e.URL, "/v1/guests/")
+	isFailedRead := readsHost && strings.Contains(e.Text, "responded with a status of 503")
+
+	return isRefusal || isFailedRead || strings.HasSuffix(e.URL, "/readyz")
 }
 
 // takesNewKey replaces the person's security key by an empty one. It has the person's PIN and

@@ -5,7 +5,6 @@ package browser
 import (
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -24,7 +23,6 @@ func TestPageShowsNoGuess(t *testing.T) {
     max_lifetime: 24h
     allow: [{classes: [guest-destroy, restore-overwrite], on: {vmids: [100-199]}}]
 `)
-	defer bob.forgetsOutages()
 
 	for i, class := range []op.Class{op.GuestDestroy, op.RestoreOverwrite} {
 		s.part(string(class), func(*testing.T) {
@@ -40,14 +38,6 @@ func TestPageShowsNoGuess(t *testing.T) {
 			bob.meetsNothing()
 		})
 	}
-}
-
-// forgetsOutages drops what the browser has logged about the answers that say that the host is unavailable.
-func (p *person) forgetsOutages() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	p.faults = slices.DeleteFunc(p.faults, func(fault string) bool { return strings.Contains(fault, "responded with a status of 503") })
 }
 
 func (s *site) requestAndDropBackup(class op.Class, vmid int) (nonce string) {
