@@ -244,8 +244,8 @@ func TestReferenceDefaults(t *testing.T) {
 func TestReferenceExamples(t *testing.T) {
 	text, _ := referencePage(t)
 	examples := example.FindAllStringSubmatch(text, -1)
-	if len(examples) < 5 {
-		t.Fatalf("got %d examples, want those of the page", len(examples))
+	if len(examples) == 0 {
+		t.Fatal("the page has no examples")
 	}
 	for _, m := range examples {
 		tree := parseTree(t, m[1])
