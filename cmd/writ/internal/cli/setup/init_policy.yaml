@@ -1,8 +1,8 @@
 # Who may order what, here: @audience@
 #
 # Anything not listed is denied. After a change run writ policy check, then send the service
-# SIGHUP. Every policy in force is recorded. docs/policy.md has complete examples for one person,
-# for two and for a company.
+# SIGHUP. Every policy in force is recorded. docs/policy.md has complete examples for two people
+# and for a company.
 
 version: 1
 
