@@ -230,7 +230,7 @@ func (s *setupSession) takeAll(ctx context.Context, p config.Proxmox, steps []ac
 			continue // it creates the user with the password
 		}
 		if err := s.take(ctx, p, step); err != nil {
-			return fmt.Errorf("%s: %w\nThe earlier changes stay: correct this, and run writ setup again", step.Command, err)
+			return fmt.Errorf("%s: %w\nThe earlier changes stay: correct this, and repeat the command", step.Command, err)
 		}
 	}
 	return nil

@@ -92,22 +92,26 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		if !hadGuest {
 			a.Say("The host has nothing that writ setup made for this ledger.")
 		}
-		return nil
+		return removeSecrets(c.Host.Proxmox, names) // an interrupted run may have left them
 	}
 	if err := a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes); err != nil {
 		return err
 	}
-	p := c.Host.Proxmox
+	a.Say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")
+	return removeSecrets(c.Host.Proxmox, names)
+}
+
+// removeSecrets removes the files of the credentials that setup made. The host must no longer have those credentials.
+func removeSecrets(p config.Proxmox, names hostNames) (err error) {
 	madeBySetup := map[string]bool{
 		p.TokenSecretFile: p.TokenID == names.reader,
 		p.PasswordFile:    p.User == names.launcher,
 	}
 	for path, made := range madeBySetup {
 		if made && !files.Missing(path) {
-			err = errors.Join(err, durable.Remove(path)) // the host no longer accepts what it holds
+			err = errors.Join(err, durable.Remove(path))
 		}
 	}
-	a.Say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")
 	return err
 }
 
