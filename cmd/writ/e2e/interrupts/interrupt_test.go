@@ -20,6 +20,8 @@ type command struct {
 	prepare    func(site)
 	// changesHost gives each interruption a new cluster. That takes long, so only the long level tries all interruptions.
 	changesHost bool
+	// needsNoRoom skips the full disk, for a command that only removes files.
+	needsNoRoom bool
 	// alsoEnds is an error that means that the command's work is done.
 	alsoEnds string
 
@@ -53,7 +55,10 @@ func TestRepeatingInterruptedCommandFinishesIt(t *testing.T) {
 
 func (c command) test(t *testing.T) {
 	prepared := c.preparer(t)
-	interruptions := []interruption{powerCut, fullDisk}
+	interruptions := []interruption{powerCut}
+	if !c.needsNoRoom {
+		interruptions = append(interruptions, fullDisk)
+	}
 	if !c.changesHost || slowtest.LongWanted() {
 		interruptions = append(interruptions, kill, ctrlC)
 	}

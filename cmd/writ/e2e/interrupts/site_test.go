@@ -172,8 +172,8 @@ type withContext struct {
 
 func (w withContext) Context() context.Context { return w.ctx }
 
-// runUntil runs a command line. In it, $ is the site's folder. -c names its configuration, -s its service, and -admin signs in to
-// its host.
+// runUntil runs a command line. In it, $ is the site's folder. -c names its configuration, -s its service, and -remote another
+// site's service. -admin signs in to its host.
 func runUntil(ctx context.Context, s site, line string) (ok bool, said string) {
 	s.T.Helper()
 	var args []string
@@ -183,6 +183,8 @@ func runUntil(ctx context.Context, s site, line string) (ok bool, said string) {
 			args = append(args, "--config", s.Path("writ.yaml"))
 		case "-s":
 			args = append(args, "--url", s.Service.URL)
+		case "-remote":
+			args = append(args, read(s, "remote-url"))
 		case "-admin":
 			args = append(args, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"],
 				"--admin-password-file", s.Path(servicetest.RootPasswordFile))

@@ -28,6 +28,9 @@ const (
 		"--requested-by alice --reason test --key $/alice.key --yes --out "
 	cosign = "cosign --key $/bob.key --yes "
 	export = "audit export --store $/ledger --out $/export"
+	login  = "login -remote --key $/alice.key"
+
+	loginFile = "settings/writ/login.json"
 
 	notInForce = "has the change, but it is NOT in force: no service listens"
 	exists     = "the file exists"
@@ -43,6 +46,10 @@ var commands = []command{
 			wantText(s, read(s, "policy.yaml"), "  undo: 14d")
 			isSetUp(s)
 		},
+	},
+	{
+		name: "setup --undo", line: "setup -c -admin --yes --undo", changesHost: true, needsNoRoom: true,
+		prepare: func(s site) { mustRun(s, firstSetup) }, done: isUndone,
 	},
 	{
 		name: "init", line: "init $/lab", prepare: func(site) {},
@@ -87,6 +94,16 @@ var commands = []command{
 			mustRun(s, addClient)
 		},
 		done: holds(func(s site) bool { return !clientWorks(s) }),
+	},
+
+	{name: "login", line: login, prepare: withRemoteService, done: holds(isLoggedIn)},
+	{
+		name: "logout", line: "logout",
+		prepare: func(s site) {
+			withRemoteService(s)
+			mustRun(s, login)
+		},
+		done: holds(func(s site) bool { return files.Missing(s.Path(loginFile)) }),
 	},
 
 	{name: "people revoke", line: "people revoke bob -c --yes", prepare: served, alsoEnds: notInForce, between: policyLoads, done: bobIsOut},
@@ -212,6 +229,33 @@ func isSetUp(s site) {
 	if _, err := s.Service.Host.ForeignAttempts(s.T.Context(), func(string) bool { return false }); err != nil {
 		s.T.Errorf("the service user doesn't work: %v", err)
 	}
+}
+
+// isUndone checks that the service has no user, role or secret left. An interrupted setup may leave its own token, which expires.
+func isUndone(s site) {
+	if users := s.Sim.UserConfig(); strings.Contains(users, "@pve") || strings.Contains(users, "role:") {
+		s.T.Errorf("the host still has:\n%s", users)
+	}
+
+	s.Load(s.Path("writ.yaml"))
+	for _, path := range []string{s.Conf.Host.Proxmox.TokenSecretFile, s.Conf.Host.Proxmox.PasswordFile} {
+		if !files.Missing(path) {
+			s.T.Errorf("%s holds a useless secret", path)
+		}
+	}
+}
+
+// withRemoteService starts a service in another folder, which the interruptions spare. Logins are stored in the site's folder.
+func withRemoteService(s site) {
+	remote := newStockSite(s.T)
+	served(remote)
+	write(s, "remote-url", remote.Service.URL)
+	s.T.Setenv("XDG_CONFIG_HOME", s.Path("settings"))
+}
+
+func isLoggedIn(s site) bool {
+	ok, _ := run(s, "ops ls")
+	return ok && files.Stat(s.Path(loginFile)).Mode() == 0o600
 }
 
 func tokenWorks(s site) bool {
