@@ -12,27 +12,24 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A request's stream keeps an approval whose key was revoked, or whose person has left the role. The present policy sorts those out
-// while the order waits, and the op's signers once it has run. This file does so for an order that has ended without running.
+// A request's stream keeps an approval that no longer counts, for example because its key was revoked. The present policy sorts those
+// out while the order waits, and the op's signers once it has run. This file does so for an order that has ended without running.
 
-// loadRevoked finds the approvals that no longer counted at such an end. It judges by the policy of that time, so that later
-// policies don't change an ended order.
-func (in *Streams) loadRevoked(ctx context.Context, from eventstore.Reader) error {
-	h, end := in.Request, in.endWithoutRun()
-	if len(h.Approvals) == 0 || end.IsZero() {
+// countAtEnd lets the gate count the approvals at such an end. It uses the policy of that time, so that later policies don't change
+// an ended order.
+func (in *Streams) countAtEnd(ctx context.Context, from eventstore.Reader) error {
+	approvals, end := in.Request.Approvals, in.endWithoutRun()
+	if len(approvals) == 0 || end.IsZero() || in.Writ == nil {
 		return nil
 	}
 
-	policy, err := policyAt(ctx, from, h.Approvals[len(h.Approvals)-1].PolicySerial, end)
-	if policy == nil {
+	loaded, err := policyAt(ctx, from, approvals[len(approvals)-1].PolicySerial, end)
+	if loaded == nil {
 		return err
 	}
 
-	for _, a := range h.Approvals {
-		key, isEnrolled := policy.People[a.Person].Key(a.Key)
-		if !isEnrolled || key.HasEnded(end) || !slices.Contains(policy.Roles[h.Order.Role].Holders, a.Person) {
-			in.revoked = append(in.revoked, a.Key)
-		}
+	if policy, unreadable := gate.Compile(loaded.Policy, loaded.Serial); unreadable == nil {
+		in.signaturesAtEnd = gate.CountApprovals(end, policy, in.Writ).Signatures
 	}
 	return nil
 }
@@ -54,7 +51,7 @@ func (in *Streams) endWithoutRun() time.Time {
 
 // policyAt returns the policy that was in force at a time, and searches from a serial on. It returns nil if that policy isn't on
 // record, or if this version can't read it.
-func policyAt(ctx context.Context, from eventstore.Reader, serial uint64, at time.Time) (policy *gate.PolicyDocument, _ error) {
+func policyAt(ctx context.Context, from eventstore.Reader, serial uint64, at time.Time) (policy *gate.Loaded, _ error) {
 	for e, err := range from.ReadStream(ctx, gate.PolicyStream, eventstore.Revision(max(serial, 1)-1)) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
 			break
@@ -69,7 +66,7 @@ func policyAt(ctx context.Context, from eventstore.Reader, serial uint64, at tim
 		if loaded.At.After(at) {
 			break
 		}
-		policy = &loaded.Policy
+		policy = &loaded
 	}
 	return policy, nil
 }

@@ -46,6 +46,10 @@ func TestRevokedApprovalStaysOutAfterTheEnd(t *testing.T) {
 		for end, finish := range map[string]func(*world, op.Nonce){
 			"kept": func(w *world, n op.Nonce) { w.withdrawToKeep(n) },
 			"run":  func(w *world, _ op.Nonce) { w.passHours(3) },
+			"expired": func(w *world, _ op.Nonce) {
+				clocktest.Pass(30 * aDay) // while the service is down
+				w.reconcileUntilIdle()
+			},
 		} {
 			t.Run(how+" and "+end, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -63,6 +67,33 @@ func TestRevokedApprovalStaysOutAfterTheEnd(t *testing.T) {
 			})
 		}
 	}
+}
+
+func (w *world) letRequesterCount(counts bool) {
+	role := w.policy.Roles["operator"]
+	role.RequesterCounts = counts
+	w.policy.Roles["operator"] = role
+	w.enforce(w.service)
+}
+
+func TestRequestersApprovalStaysOutOnceItNoLongerCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		w.letRequesterCount(true)
+		r, err := w.desk.Make(t.Context(), bot, destroy(105))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.approveAs(bot.Owner, r)
+
+		w.letRequesterCount(false)
+		w.approveAs("bob", r)
+		if _, err := w.desk.Withdraw(t.Context(), bot, r.Nonce, "we need it"); err != nil {
+			t.Fatal(err)
+		}
+
+		wantApprovers(t, w, r.Nonce, "bob")
+	})
 }
 
 func TestEndedOrderIsJudgedByThePolicyOfItsEnd(t *testing.T) {

@@ -50,8 +50,8 @@ type Streams struct {
 
 	ObstacleSince, RetryAt time.Time
 
-	destroyedBy op.Nonce // another op, which has destroyed the request's guest
-	revoked     []string // the keys whose approvals no longer counted when the request ended without running
+	destroyedBy     op.Nonce              // another op, which has destroyed the request's guest
+	signaturesAtEnd []gate.SignatureState // one for each approval, if the request has ended without running
 }
 
 // A Hold is something that stops an order. The zero value stops nothing.
@@ -103,7 +103,7 @@ func (l Loader) loadFor(ctx context.Context, n op.Nonce, h History, guest *bin.G
 	// An op's end is recorded before the ends of its request and its guest's wait, so the op is read last. Otherwise a guest that
 	// the op has just destroyed would seem to have vanished.
 	in.Op = loadOp(n)
-	errs = append(errs, in.loadRevoked(ctx, l.Store))
+	errs = append(errs, in.countAtEnd(ctx, l.Store))
 	if in.Op.MayHaveLateNo() {
 		noes, err := journal.LoadLateNoes(ctx, l.Store, n)
 		in.LateNoes = noes

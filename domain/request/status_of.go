@@ -171,8 +171,8 @@ func (in *Streams) subject() Status {
 		s.Class, s.Target, s.Name = h.Order.Class, h.Order.Target, h.Order.Expect.Name
 		s.RequestedBy, s.OrderedAt = h.Made.RequestedBy, h.Made.At
 		s.Role, s.StandingOrder, s.ApprovedBy = h.Order.Role, h.Order.StandingOrder, slices.Clone(in.Standing.SignedBy)
-		for _, a := range h.Approvals {
-			if !slices.Contains(in.revoked, a.Key) {
+		for i, a := range h.Approvals {
+			if in.signaturesAtEnd == nil || in.signaturesAtEnd[i].Fault == "" {
 				s.addApprover(a.Person)
 			}
 		}
