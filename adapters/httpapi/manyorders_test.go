@@ -19,7 +19,12 @@ import (
 // A mixedDesk answers by a nonce's first digit.
 type mixedDesk struct{ *fakeDesk }
 
-func (mixedDesk) Status(ctx context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
+func (mixedDesk) Status(ctx context.Context, caller request.Caller, n op.Nonce) (request.Status, error) {
+	isOwn := n[0] == 'a' && caller.Name == "controller"
+	if !isOwn && !caller.ReadsAll {
+		return request.Status{}, request.ErrNotFound
+	}
+
 	switch n[0] {
 	case 'a':
 		return request.Status{Nonce: n, Phase: request.PhaseWaiting}, nil
@@ -38,9 +43,9 @@ func (mixedDesk) WithPrefix(_ context.Context, prefix string) ([]op.Nonce, error
 	return []op.Nonce{op.Nonce(prefix + strings.Repeat("a", 24))}, nil
 }
 
-func newMixedSite(t *testing.T) *site {
+func newMixedSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 	t.Helper()
-	return newSite(t, func(c *httpapi.Config) { c.Requests = mixedDesk{c.Requests.(*fakeDesk)} })
+	return newSite(t, append(opts, func(c *httpapi.Config) { c.Requests = mixedDesk{c.Requests.(*fakeDesk)} })...)
 }
 
 func nonceOfDigit(digit string) string { return strings.Repeat(digit, 32) }
@@ -64,6 +69,18 @@ func TestManyOrdersGetTheSingleRoutesAnswers(t *testing.T) {
 		if !reflect.DeepEqual(got[i], want) {
 			t.Errorf("%s: got %+v, want %+v", id, got[i], want)
 		}
+	}
+}
+
+func TestManyOrdersHideOtherCallersOrders(t *testing.T) {
+	t.Parallel()
+	s := newMixedSite(t, withToken(route.ScopeRequest))
+	ownAndOther := get("/v1/orders?id=" + nonceOfDigit("a") + "," + nonceOfDigit("b"))
+	ownAndOther.header = map[string]string{"Authorization": "Bearer " + token}
+
+	got := decode[requests.OrderList](t, s.do(ownAndOther)).Orders
+	if len(got) != 2 || got[0].Order == nil || got[1].Problem == nil || got[1].Problem.Status != http.StatusNotFound {
+		t.Errorf("got %+v, want a status and 404", got)
 	}
 }
 

@@ -75,8 +75,8 @@ func TestWrongParametersNameWhatWorks(t *testing.T) {
 		"/v1/ops?state=failed&state=voided":     "separate its values with commas$",
 		"/v1/orders?id=aaaaaaaa&id=bbbbbbbb":    "separate its values with commas$",
 		"/v1/ops?guest=a&guest=b":               "give it once$",
-		"/v1/ops?id=aaaaaaaa&id=bbbbbbbb":       `one id. For several, use GET /v1/orders\?id=A,B$`,
-		"/v1/ops?id=aaaaaaaa,bbbbbbbb":          `one id. For several, use GET /v1/orders\?id=A,B$`,
+		"/v1/ops?id=aaaaaaaa&id=bbbbbbbb":       `one id. For several, use GET /v1/orders\?id=A,B with`,
+		"/v1/ops?id=aaaaaaaa,bbbbbbbb":          `one id. For several, use GET /v1/orders\?id=A,B with`,
 		"/v1/ops?colour=red":                    "this route takes .*cursor",
 		"/v1/ops?state=failed,red":              "^[^;]*$", // the parameter exists
 		"/v1/ops/" + string(nonce) + "?name=x":  "this route takes none$",

@@ -51,7 +51,7 @@ func (Query) Resolve(ctx huma.Context) []error {
 	return wrong
 }
 
-const oneIDAdvice = "this route takes one id. For several, use GET /v1/orders?id=A,B"
+const oneIDAdvice = "this route takes one id. For several, use GET /v1/orders?id=A,B with the scope read or request"
 
 // takesList reports whether a query parameter takes several values.
 func takesList(o *huma.Operation, name string) bool {
