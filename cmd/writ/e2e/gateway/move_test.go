@@ -31,11 +31,12 @@ func moveCommands(t *testing.T) (onOld, onNew []string) {
 
 // followMove runs the commands in a folder. It uses the world's folder and service instead of the package's.
 func followMove(w *servicetest.World, dir string, commands []string) {
+	const units = "writ writ-{certificate,trust}.timer" // without the timers, no certificate is renewed
 	for _, command := range commands {
 		switch {
-		case command == "systemctl disable --now writ":
+		case command == "systemctl disable --now "+units:
 			w.Stop()
-		case command == "systemctl enable --now writ":
+		case command == "systemctl enable --now "+units:
 			w.Start()
 		case strings.HasPrefix(command, "chown "): // only a package has the user writ
 		default:
