@@ -40,6 +40,8 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 		{ID: "dead", Type: "dir", Offline: true},
 		{ID: "files", Type: "dir", Path: "/mnt/files"},
 		{ID: "alias", Type: "dir", Path: "/mnt/files"},
+		{ID: "twin", Type: "dir", Path: "/mnt/twin"},
+		{ID: "inner", Type: "dir", Path: "/mnt/files/inner"},
 		{ID: "tree", Type: "btrfs"},
 		{ID: "thick", Type: "lvm"},
 		{ID: "chains", Type: "lvm", Options: map[string]string{"snapshot-as-volume-chain": "1"}},
@@ -117,6 +119,14 @@ func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
 			backup: inSlot("ide2", "old:107/vm-107-cloudinit.qcow2"), onto: "files", images: []string{raw}, fails: true,
 		},
 		"cloud-init: freed under another name": {backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "alias", images: []string{raw}},
+		"cloud-init: a leftover that only looks the same": {
+			backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "twin",
+			images: []string{raw, "twin:107/vm-107-cloudinit.raw"}, fails: true,
+		},
+		"cloud-init: a leftover in a subfolder": {
+			backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "inner",
+			images: []string{raw, "inner:107/vm-107-cloudinit.raw"}, fails: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, in := c.prepare(t)

@@ -91,11 +91,11 @@ func (cl *Cluster) CloudInitConflict(ctx context.Context, seen op.Observed, pres
 		return "", nil
 	}
 
-	keys, err := st.drivesWith(ctx, seen.Node, present, volid)
+	keys := st.drivesWith(present, volid)
 	isFreed := slices.ContainsFunc(keys, func(key string) bool { return a.DefaultStorages[key] != "" }) // only restored slots are
 	switch {
-	case err != nil, isFreed:
-		return "", briefly(err)
+	case isFreed:
+		return "", nil
 	case len(keys) > 0:
 		return fmt.Sprintf("the cloud-init image in %[1]s has the name that the backup's %[2]s needs on storage %[3]s: "+
 			"remove %[1]s first, or choose another storage", keys[0], image.slot, image.on.Name), nil
@@ -105,27 +105,20 @@ func (cl *Cluster) CloudInitConflict(ctx context.Context, seen op.Observed, pres
 		volid, image.slot, seen.Node), nil
 }
 
-// drivesWith returns the drives of a guest that have a volume, also under another name of its storage.
-func (st *Storages) drivesWith(ctx context.Context, node string, guest GuestConfig, volid string) (keys []string, err error) {
-	own, name, _ := strings.Cut(volid, ":")
+// drivesWith returns the drives of a guest that have a volume, also under another name of its storage. Only the storages' definitions
+// prove that. If a file that merely looks the same counted as freed, the restore would fail after it has deleted the disks.
+func (st *Storages) drivesWith(guest GuestConfig, volid string) (keys []string) {
+	storage, name, _ := strings.Cut(volid, ":")
+	own := st.byName(storage)
 
 	for _, key := range slices.Sorted(maps.Keys(guest.Drives)) {
 		storage, has, _ := strings.Cut(guest.Drives[key], ":")
-		if has != name {
-			continue
-		}
-
-		names := []string{own}
-		if storage != own {
-			if names, err = st.Names(ctx, node, volid); err != nil {
-				return nil, err
-			}
-		}
-		if slices.Contains(names, storage) {
+		other := st.byName(storage)
+		if has == name && own.relationTo(other) == sameBacking && own.ThinPool == other.ThinPool {
 			keys = append(keys, key)
 		}
 	}
-	return keys, nil
+	return keys
 }
 
 // CloudInitOnVolumeChain returns the destination of a restore's cloud-init image, if that is a qcow2 image on LVM with volume chains.
