@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
 )
 
@@ -60,6 +61,13 @@ func (d *Desk) schedule(pending pendingCall) {
 	before := d.pending[pending.order.Nonce]
 	pending.polledAt, pending.waited = later(pending.polledAt, before.polledAt), max(pending.waited, before.waited)
 	d.pending[pending.order.Nonce] = pending
+}
+
+// waited returns how long a call has waited for its turns.
+func (d *Desk) waited(n op.Nonce) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.pending[n].waited
 }
 
 // notePoll returns the call for which its client has just asked.
@@ -177,6 +185,7 @@ func (d *Desk) resume(pending pendingCall) {
 		}
 
 		pending = pending.withRecord(o, p.delay)
+		pending.waited = max(pending.waited, d.waited(o.Nonce)) // a turn may have ended since the caller copied the call
 		now := d.cfg.Clock.Now()
 		left := client.CallTimeout - pending.age(now)
 		switch awaited := pending.isAwaited(now); {
