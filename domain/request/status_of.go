@@ -149,8 +149,10 @@ func (in *Streams) addPreparation(s *Status) {
 		return
 	}
 
-	s.ExpiresAt = since.Add(client.CallTimeout)
 	s.waitFor(NeedTarget, since, time.Time{})
+	if s.Class != op.BackupDelete { // its turns don't count, and their length isn't on record
+		s.ExpiresAt = since.Add(client.CallTimeout)
+	}
 }
 
 func (s *Status) end(how Outcome, at time.Time, why string) {

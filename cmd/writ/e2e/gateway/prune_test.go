@@ -206,13 +206,7 @@ func TestDeletionThatAwaitsItsTurnIsNotOverdue(t *testing.T) {
 		upid := pruneToOne(w, "tank")
 		clocktest.Pass(2 * time.Minute)
 
-		var statuses []request.Status
-		for _, n := range orderedNonces(w) {
-			s, err := w.Service.Desk.Status(t.Context(), request.Caller{ReadsAll: true}, n)
-			sitetest.NoError(t, err)
-			statuses = append(statuses, s)
-		}
-
+		statuses := statusesOfCalls(w)
 		queued := func(s request.Status) bool { return s.WaitsFor == request.NeedQueue && s.ExpiresAt.IsZero() }
 		overdue := func(s request.Status) bool { return s.IsOverdue(time.Now()) }
 		if !slices.ContainsFunc(statuses, queued) || slices.ContainsFunc(statuses, overdue) {
@@ -220,6 +214,65 @@ func TestDeletionThatAwaitsItsTurnIsNotOverdue(t *testing.T) {
 		}
 		wantMentioned(t, taskLog(w, upid), "waiting for its turn on the storage")
 	})
+}
+
+// A deletion that has failed once goes to the back of the queue, so no one knows when writ would give up on it.
+func TestDelayedDeletionShowsNoExpiry(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newPruneWorld(t, 12, 4*time.Second)
+		pruneToOne(w, "tank")
+		w.Sim.EditStorage("tank", func(s *pvesim.Storage) { s.Offline = true })
+		clocktest.Pass(time.Minute)
+
+		delayed := slices.DeleteFunc(statusesOfCalls(w), func(s request.Status) bool { return s.WaitsFor != request.NeedTarget })
+		if len(delayed) == 0 || slices.ContainsFunc(delayed, func(s request.Status) bool { return !s.ExpiresAt.IsZero() }) {
+			t.Errorf("got %+v, want delayed deletions without an expiry", delayed)
+		}
+	})
+}
+
+func TestPruneOnlyGoesOnAfterRestartIfItIsFollowed(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const backups, limit = 24, 20
+	for name, isFollowed := range map[string]bool{"followed": true, "not followed": false} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newPruneWorld(t, backups, 4*time.Second)
+				allowPrunes(w, limit)
+				upid := pruneToOne(w, "tank")
+				clocktest.Pass(150 * time.Second)
+
+				w.Stop()
+				w.Start()
+				for range 12 {
+					clocktest.Pass(30 * time.Second)
+					if isFollowed {
+						w.Task(upid)
+					}
+				}
+
+				statuses := statusesOfCalls(w)
+				if slices.ContainsFunc(statuses, func(s request.Status) bool { return s.Phase == request.PhasePreparing }) {
+					t.Errorf("got %+v, want no call that is still being prepared", statuses)
+				}
+				gaveUp := slices.ContainsFunc(statuses, func(s request.Status) bool { return strings.Contains(s.Why, "gave up") })
+				if left := oldBackups(w, "tank"); gaveUp == isFollowed || left < backups-limit {
+					t.Errorf("got %d backups left, and writ gave up on a call: %t", left, gaveUp)
+				}
+				w.WantSound()
+			})
+		})
+	}
+}
+
+func statusesOfCalls(w *servicetest.World) (all []request.Status) {
+	for _, n := range orderedNonces(w) {
+		s, err := w.Service.Desk.Status(w.T.Context(), request.Caller{ReadsAll: true}, n)
+		sitetest.NoError(w.T, err)
+		all = append(all, s)
+	}
+	return all
 }
 
 // orderedNonces returns the nonces of all calls at the gateway.
@@ -256,6 +309,26 @@ func TestRequestsOfPruneShareOneLook(t *testing.T) {
 		listsNewest := slices.ContainsFunc(open[0].Plan.Remains, func(i op.PlanItem) bool { return i.Name == newest.VolID })
 		if len(open) != 13 || !listsNewest {
 			t.Errorf("got %d requests, and in the last one %+v, want 13, and the newest backup", len(open), open[0].Plan.Remains)
+		}
+	})
+}
+
+func TestLongPruneRenewsItsLook(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const backups = 20
+		w := newPruneWorld(t, backups, 4*time.Second)
+		pruneToOne(w, "tank")
+		passUntil(func() bool { return countEvents(w, request.TypeMade) > 0 })
+
+		newest, err := w.Sim.AddBackup(200, "tank")
+		sitetest.NoError(t, err)
+		passUntil(func() bool { return countEvents(w, request.TypeMade) == backups })
+
+		open := w.Requests()
+		listsNewest := slices.ContainsFunc(open[0].Plan.Remains, func(i op.PlanItem) bool { return i.Name == newest.VolID })
+		if len(open) != backups || !listsNewest {
+			t.Errorf("got %d requests, and in the last one %+v, want %d, and the newest backup", len(open), open[0].Plan.Remains, backups)
 		}
 	})
 }
