@@ -58,6 +58,8 @@ type process struct {
 	pausedUntil, storeCut, hostCut time.Time
 	busy                           bool // it is enforcing its policy
 	leaving                        bool
+	stoppedAt                      time.Time // by its clock
+	stopStep                       int
 	heard                          uint64 // the newest epoch that it knows
 	launched                       map[string]bool
 	drawn, secrets                 uint64
@@ -88,7 +90,13 @@ func (p *process) away(k callKind, now time.Time) error {
 }
 
 // Now returns the time by the machine's clock, which may be wrong.
-func (p *process) Now() time.Time { return p.clock().Round(0).Add(p.skew) }
+func (p *process) Now() time.Time {
+	// A stop wakes several goroutines, and package context does that in a random order. So they all get the same time.
+	if !p.stoppedAt.IsZero() && p.sim.step == p.stopStep {
+		return p.stoppedAt
+	}
+	return p.clock().Round(0).Add(p.skew)
+}
 
 // Wait is sometimes late for what happens every second.
 func (p *process) Wait(ctx context.Context, d time.Duration) error {
@@ -313,6 +321,7 @@ func (s *sim) kill(p *process) {
 func (s *sim) leave(i *instance, then func()) {
 	p := i.up
 	p.leaving = true
+	p.stoppedAt, p.stopStep = p.Now(), s.step
 	s.tell(p.name, "is stopped")
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	ended := make(chan struct{})
