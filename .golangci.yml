@@ -84,6 +84,8 @@ linters:
           msg: take the caller's context
         - pattern: ^os\.(Root\.)?Rename$
           msg: write through internal/durable, which also syncs
+        - pattern: ^vfs\.NewCrashableMem$
+          msg: a clone of it can deadlock, so use crashtest.NewDisk
         # These fields are older than an order's status, and can disagree with it.
         - pattern: ^(request\.(Request|Recycled)|requests\.(OpRequest|RecycledGuest)|notice\.waitingTarget)\.(State|Missing|RunsAt|DestroyedAt|IsOpen)$
           msg: readers decide by OrderStatus
@@ -276,6 +278,7 @@ linters:
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/bubbletest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/checktest, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/crashtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/durable/durabletest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/exampletb, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/inprocess/inprocesstest, desc: for tests only}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 )
 
 func TestBackupDuringAppends(t *testing.T) {
@@ -261,9 +262,9 @@ func TestFailedBackupLeavesNothing(t *testing.T) {
 }
 
 func TestCrashDuringBackup(t *testing.T) {
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	inject := &inBackup{}
-	var left *vfs.MemFS
+	var left *crashtest.Disk
 	rng := rand.New(rand.NewPCG(5, 5))
 	inject.at = func() {
 		left = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -27,7 +28,7 @@ func crash(t *testing.T, unsynced int) {
 	if fewCases() {
 		crashes = 8
 	}
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	s := create(t, "ledger", small(disk))
 	rng := rand.New(rand.NewPCG(1, uint64(unsynced)))
 
@@ -91,7 +92,7 @@ func crash(t *testing.T, unsynced int) {
 }
 
 func TestCrashDuringOpen(t *testing.T) {
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	s := create(t, "ledger", small(disk))
 	var acks []acknowledged
 	for i := range 120 {
@@ -138,12 +139,12 @@ func TestCrashDuringOpen(t *testing.T) {
 // crashAt keeps a copy of the disk as a crash during a removal, rename or creation would leave it.
 type crashAt struct {
 	vfs.FS
-	disk *vfs.MemFS
+	disk *crashtest.Disk
 	rng  *rand.Rand
 
 	mu   sync.Mutex
 	left int
-	then *vfs.MemFS
+	then *crashtest.Disk
 }
 
 func (c *crashAt) tick() {

@@ -13,13 +13,14 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // ledgerToDamage returns a ledger with tables and a log.
-func ledgerToDamage(t *testing.T, closed bool) (*vfs.MemFS, []acknowledged) {
+func ledgerToDamage(t *testing.T, closed bool) (*crashtest.Disk, []acknowledged) {
 	t.Helper()
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	s := create(t, "ledger", small(disk))
 	var acks []acknowledged
 	for i := range 60 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -83,7 +84,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 		step = 19_937
 	}
 	for room := 1; ; room += step {
-		disk := &fullDisk{FS: vfs.NewCrashableMem(), left: 1 << 30}
+		disk := &fullDisk{FS: crashtest.NewDisk(), left: 1 << 30}
 		o := small(disk)
 		if err := pebblestore.Create("ledger", ledgerID, o); err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -138,7 +139,7 @@ func TestDiskFailureLosesNothing(t *testing.T) {
 			failures, tries := 0, 0
 			for n := first; ; n += step {
 				tries++
-				disk := vfs.NewCrashableMem()
+				disk := crashtest.NewDisk()
 				inject := &nth{n: n, stays: stays}
 				inject.enabled.Store(true)
 				acks, failed := script(t, errorfs.Wrap(disk, inject))
@@ -149,7 +150,7 @@ func TestDiskFailureLosesNothing(t *testing.T) {
 					t.Fatalf("change %d: nothing failed, but only %d of 60 appends were acknowledged", n, len(acks))
 				}
 				rng := rand.New(rand.NewPCG(uint64(n), 1))
-				for name, left := range map[string]*vfs.MemFS{
+				for name, left := range map[string]*crashtest.Disk{
 					"process died": disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rng}),
 					"power lost":   disk.CrashClone(vfs.CrashCloneCfg{}),
 				} {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 )
 
 func write(t *testing.T, name, content string) {
@@ -229,7 +230,7 @@ func TestCloseEndsReadsAndAppends(t *testing.T) {
 
 // Open logs a warning before it reads everything.
 func TestOpenDoesNotReadAllEventsOfSoundLedger(t *testing.T) {
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	var logged bytes.Buffer
 	o := small(disk)
 	o.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -249,7 +250,7 @@ func TestOpenDoesNotReadAllEventsOfSoundLedger(t *testing.T) {
 			continue
 		}
 		o.FS = disk.CrashClone(vfs.CrashCloneCfg{})
-		disk = o.FS.(*vfs.MemFS)
+		disk = o.FS.(*crashtest.Disk)
 		s = open(t, "ledger", o)
 	}
 	if logged.Len() > 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -45,7 +46,7 @@ func (h *heldSyncs) MaybeError(op errorfs.Op) error {
 // A backlog is a store with a running fsync, and groups that were written after it.
 type backlog struct {
 	*pebblestore.Store
-	disk    *vfs.MemFS
+	disk    *crashtest.Disk
 	syncs   *heldSyncs
 	written chan struct{} // receives when a group is started
 	calls   []*call
@@ -86,7 +87,7 @@ func (b *backlog) append(
 func newBacklog(t *testing.T) *backlog {
 	t.Helper()
 	b := &backlog{
-		disk:    vfs.NewCrashableMem(),
+		disk:    crashtest.NewDisk(),
 		syncs:   &heldSyncs{begun: make(chan struct{}, 100), verdict: make(chan error)},
 		written: make(chan struct{}, 100),
 	}
@@ -302,7 +303,7 @@ func TestDiskFailureDuringConcurrentAppends(t *testing.T) {
 		step = 17
 	}
 	for n := int64(1); ; n += step {
-		disk := vfs.NewCrashableMem()
+		disk := crashtest.NewDisk()
 		inject := &nth{n: n}
 		o := small(errorfs.Wrap(disk, inject))
 		if err := pebblestore.Create("ledger", ledgerID, o); err != nil {

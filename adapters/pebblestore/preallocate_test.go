@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 )
 
 // plainDisk only writes at the end of files.
@@ -29,7 +30,7 @@ func TestCrashWithPreallocatedLog(t *testing.T) {
 		"refused":      func(d vfs.FS) vfs.FS { return plainDisk{d} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewCrashableMem()
+			disk := crashtest.NewDisk()
 			s := create(t, "ledger", pebblestore.Options{FS: on(disk)})
 			const events = 30
 			for i := range events {

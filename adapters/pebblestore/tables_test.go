@@ -16,12 +16,13 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/crashtest"
 )
 
 // settledLedger returns a ledger with tables that no compaction is about to replace.
-func settledLedger(t *testing.T) (*vfs.MemFS, []acknowledged) {
+func settledLedger(t *testing.T) (*crashtest.Disk, []acknowledged) {
 	t.Helper()
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	o := pebblestore.Options{FS: disk}
 	if err := pebblestore.Create("ledger", ledgerID, o); err != nil {
 		t.Fatal(err)
@@ -102,7 +103,7 @@ func regions(t *testing.T, disk vfs.FS, path string) map[string]region {
 }
 
 // overwrite replaces a file on a copy of the disk.
-func overwrite(t *testing.T, disk *vfs.MemFS, path string, content []byte) *vfs.MemFS {
+func overwrite(t *testing.T, disk *crashtest.Disk, path string, content []byte) *crashtest.Disk {
 	t.Helper()
 	copied := disk.CrashClone(vfs.CrashCloneCfg{})
 	f, err := copied.Create(path, vfs.WriteCategoryUnspecified)

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 )
@@ -97,7 +98,7 @@ func TestCrashLeavesConsistentViews(t *testing.T) {
 	held := history(1500)
 	lost, kept := 0, 0
 	for round := range 12 {
-		disk := vfs.NewCrashableMem()
+		disk := crashtest.NewDisk()
 		s := open(t, "views", pebbleviews.Options{FS: disk, MemTableBytes: 64 << 10})
 		a, b := view(t, s, "a"), view(t, s, "b")
 		for n := 1; n <= 1500; n++ {

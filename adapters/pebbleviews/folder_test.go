@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -34,7 +35,7 @@ func (s stepwise) RemoveAll(name string) error {
 }
 
 // recordInterruptions returns a disk, and a list that gets what a kill or a power cut would leave before each of its changes.
-func recordInterruptions(disk *vfs.MemFS, until func(errorfs.Op) bool) (vfs.FS, *[]vfs.FS) {
+func recordInterruptions(disk *crashtest.Disk, until func(errorfs.Op) bool) (vfs.FS, *[]vfs.FS) {
 	var left []vfs.FS
 	random := rand.New(rand.NewPCG(1, 1))
 	isOver := false
@@ -53,7 +54,7 @@ func recordInterruptions(disk *vfs.MemFS, until func(errorfs.Op) bool) (vfs.FS, 
 }
 
 func TestInterruptedDeleteLeavesAllViewsOrNone(t *testing.T) {
-	disk := vfs.NewCrashableMem()
+	disk := crashtest.NewDisk()
 	s := open(t, "views", pebbleviews.Options{FS: disk})
 	commit(t, view(t, s, "a"), set("k", "v"))
 	if err := s.Close(); err != nil {
@@ -92,7 +93,7 @@ func TestInterruptedDeleteLeavesAllViewsOrNone(t *testing.T) {
 
 func TestNewFolderGetsItsNameWhenWhole(t *testing.T) {
 	// Pebble's own files come later, and it copes with a crash among them.
-	watched, left := recordInterruptions(vfs.NewCrashableMem(), func(op errorfs.Op) bool { return filepath.Base(op.Path) == "db" })
+	watched, left := recordInterruptions(crashtest.NewDisk(), func(op errorfs.Op) bool { return filepath.Base(op.Path) == "db" })
 	open(t, "views", pebbleviews.Options{FS: watched})
 
 	named := 0
@@ -141,7 +142,7 @@ func TestDeleteEmptiesFolderThatCannotBeRenamed(t *testing.T) {
 	refusals := map[string]error{"mount point": syscall.EBUSY, "read-only parent": syscall.EROFS, "another's parent": syscall.EACCES}
 	for name, refusal := range refusals {
 		t.Run(name, func(t *testing.T) {
-			disk := vfs.NewCrashableMem()
+			disk := crashtest.NewDisk()
 			s := open(t, "views", pebbleviews.Options{FS: disk})
 			commit(t, view(t, s, "a"), set("k", "v"))
 			if err := errors.Join(s.Close(), disk.MkdirAll("views/of-the-service", 0o700)); err != nil {

@@ -19,13 +19,14 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/crashtest"
 )
 
 // A machine is one life of the service: an engine with a store.
 type machine struct {
 	h      *history
 	power  *power
-	disk   *vfs.MemFS
+	disk   *crashtest.Disk
 	store  *pebblestore.Store
 	engine *engine.Engine
 	calls  sync.WaitGroup
@@ -63,7 +64,7 @@ func (h *history) rise(life int) *machine {
 }
 
 // lose cuts the power, and returns the disk for the next life.
-func (m *machine) lose(rng *mathrand.Rand) *vfs.MemFS {
+func (m *machine) lose(rng *mathrand.Rand) *crashtest.Disk {
 	m.h.t.Helper()
 	m.power.mu.Lock()
 	m.power.off = true

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/crashtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -95,7 +96,7 @@ type acknowledgement struct {
 type history struct {
 	t     *testing.T
 	rng   *rand.Rand
-	disk  *vfs.MemFS
+	disk  *crashtest.Disk
 	host  *outside
 	clock fastClock
 	log   *tail
@@ -119,7 +120,7 @@ type powerOrder struct {
 func newHistory(t *testing.T, seed uint64) *history {
 	t.Helper()
 	h := &history{
-		t: t, rng: rand.New(rand.NewPCG(seed, 1)), disk: vfs.NewCrashableMem(), host: newOutside(seed),
+		t: t, rng: rand.New(rand.NewPCG(seed, 1)), disk: crashtest.NewDisk(), host: newOutside(seed),
 		clock: fastClock{time.Now()}, log: &tail{}, found: make(map[op.State]int),
 	}
 	if err := pebblestore.Create(ledgerDir, powerLedger, h.options(h.disk)); err != nil {
