@@ -318,4 +318,12 @@ func TestCrashDuringBackup(t *testing.T) {
 	if cut.Load() < 10/step {
 		t.Errorf("%d crashes left an incomplete backup and %d a complete one, want most to be incomplete", cut.Load(), complete.Load())
 	}
+
+	confirmed, err := pebblestore.Open("backup", small(disk.CrashClone(vfs.CrashCloneCfg{})))
+	if err != nil {
+		t.Fatalf("a power cut has lost the confirmed backup: %v", err)
+	}
+	if err := errors.Join(survived(confirmed, acks), confirmed.Close()); err != nil {
+		t.Errorf("the confirmed backup: %v", err)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,8 +21,8 @@ type command struct {
 	prepare    func(site)
 	// changesHost gives each interruption a new cluster. That takes long, so only the long level tries all interruptions.
 	changesHost bool
-	// needsNoRoom skips the full disk, for a command that only removes files.
-	needsNoRoom bool
+	// except is an interruption that can't be tried on the command.
+	except interruption
 	// alsoEnds is an error that means that the command's work is done.
 	alsoEnds string
 
@@ -55,13 +56,11 @@ func TestRepeatingInterruptedCommandFinishesIt(t *testing.T) {
 
 func (c command) test(t *testing.T) {
 	prepared := c.preparer(t)
-	interruptions := []interruption{powerCut}
-	if !c.needsNoRoom {
-		interruptions = append(interruptions, fullDisk)
-	}
+	interruptions := []interruption{powerCut, fullDisk}
 	if !c.changesHost || slowtest.LongWanted() {
 		interruptions = append(interruptions, kill, ctrlC)
 	}
+	interruptions = slices.DeleteFunc(interruptions, func(how interruption) bool { return how == c.except })
 
 	for _, how := range interruptions {
 		for n, more := 1, true; more; n++ {

@@ -48,7 +48,7 @@ var commands = []command{
 		},
 	},
 	{
-		name: "setup --undo", line: "setup -c -admin --yes --undo", changesHost: true, needsNoRoom: true,
+		name: "setup --undo", line: "setup -c -admin --yes --undo", changesHost: true, except: fullDisk, // it only removes files
 		prepare: func(s site) { mustRun(s, firstSetup) }, done: isUndone,
 	},
 	{
@@ -116,6 +116,18 @@ var commands = []command{
 		},
 		done: func(s site) { wantText(s, read(s, "policy.yaml"), strings.TrimSpace(read(s, "carol.key.pub"))) },
 	},
+	{
+		name: "invite", line: "invite carol -c --no-passkey --second-person no", changesHost: true, between: policyLoads,
+		prepare: func(s site) {
+			withRunningService(s)
+			mustRun(s, newKey)
+			mustRun(s, "people add-key carol $/carol.key.pub -c --yes")
+		},
+		done: func(s site) {
+			signAs(s, "carol")
+			mustRun(s, "submit --url -remote $/carol.writ")
+		},
+	},
 
 	{
 		name: "keygen", line: newKey, prepare: plain, follow: moveAway(newKey, "carol.key", "carol.key.pub"),
@@ -136,6 +148,10 @@ var commands = []command{
 	},
 
 	{name: "backup", line: "backup $/backup.tar.gz -c", prepare: served, alsoEnds: exists, done: backupIsWhole},
+	{
+		name: "store backup", line: "store backup nightly -c", prepare: served, except: powerCut, // Pebble syncs the copy
+		done: func(s site) { wantText(s, mustRun(s, "audit verify --store $/ledger-backups/nightly"), "SOUND") },
+	},
 	{
 		name: "audit export", line: export, prepare: served, alsoEnds: exists,
 		done: func(s site) { wantText(s, mustRun(s, "audit verify --export $/export"), "SOUND") },
@@ -253,6 +269,18 @@ func withRemoteService(s site) {
 	s.T.Setenv("XDG_CONFIG_HOME", s.Path("settings"))
 }
 
+// withRunningService starts the site's service on a ledger in another folder, which the interruptions spare.
+func withRunningService(s site) {
+	plain(s)
+	remote := newStockSite(s.T)
+	sitetest.NoError(s.T, os.Rename(s.Path("ledger"), remote.Path("ledger")))
+	write(s, "writ.yaml", strings.Replace(read(s, "writ.yaml"), "path: ledger", "path: "+remote.Path("ledger"), 1))
+
+	remote.Load(s.Path("writ.yaml"), os.Environ()...)
+	remote.Start()
+	write(s, "remote-url", remote.Service.URL)
+}
+
 func isLoggedIn(s site) bool {
 	ok, _ := run(s, "ops ls")
 	return ok && files.Stat(s.Path(loginFile)).Mode() == 0o600
@@ -307,15 +335,19 @@ func policyLoads(s site, _ interruption) {
 	}
 }
 
+// signAs signs a rollback with a person's key.
+func signAs(s site, person string) {
+	line := strings.NewReplacer("alice.key", person+".key", "--audience lab/3f9c2ab41d6e4a70", "").Replace(signRollback)
+	mustRun(s, line+"$/"+person+".writ")
+}
+
 // bobIsOut checks that the service rejects bob's signature.
 func bobIsOut(s site) {
 	if s.Service == nil {
 		serve(s)
 	}
-	line := strings.NewReplacer("alice.key", "bob.key", "--audience lab/3f9c2ab41d6e4a70", "").Replace(signRollback)
-	if ok, said := run(s, line+"$/bob.writ"); !ok {
-		s.T.Fatalf("bob can't sign:\n%s", said)
-	}
+
+	signAs(s, "bob")
 	if ok, said := run(s, "submit -s $/bob.writ"); ok || !strings.Contains(said, "key") {
 		s.T.Errorf("bob's writ:\n%s", said)
 	}
