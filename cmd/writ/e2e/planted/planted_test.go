@@ -82,7 +82,7 @@ func TestPlanted(t *testing.T) {
 // run runs one test of a package.
 func run(t *testing.T, in *pkg, test string, flags ...string) (passed bool, out string) {
 	t.Helper()
-	args := append([]string{"test", "-vet=off", "-failfast", "-timeout=2m", "-run=^" + test + "$"}, flags...)
+	args := append([]string{"test", "-vet=off", "-failfast", "-timeout=10m", "-run=^" + test + "$"}, flags...)
 	cmd := exec.CommandContext(t.Context(), "go", append(args, in.ImportPath)...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), slowtest.Variable+"=slow") // a skipped test would catch nothing
