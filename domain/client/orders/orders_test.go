@@ -162,6 +162,9 @@ func (w *world) Make(_ context.Context, by request.Caller, a request.Spec) (requ
 		seen = op.Observed{
 			Found: true, Node: "pve1", Volume: &op.VolumeSeen{ID: volume, Content: "images"}, NodeOnline: true, Quorate: true,
 		}
+		if strings.Contains(volume, ":backup/") {
+			seen.Volume.Content = "backup"
+		}
 	}
 	if why := a.Means(seen); why != "" {
 		return request.Request{}, &request.RefusedError{Why: why}
