@@ -40,6 +40,8 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 		{ID: "dead", Type: "dir", Offline: true},
 		{ID: "files", Type: "dir", Path: "/mnt/files"},
 		{ID: "alias", Type: "dir", Path: "/mnt/files"},
+		{ID: "retired", Type: "dir", Path: "/mnt/files", Disabled: true},
+		{ID: "remote", Type: "dir", Path: "/mnt/files", Nodes: []string{"pve2"}},
 		{ID: "twin", Type: "dir", Path: "/mnt/twin"},
 		{ID: "inner", Type: "dir", Path: "/mnt/files/inner"},
 		{ID: "tree", Type: "btrfs"},
@@ -119,6 +121,12 @@ func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
 			backup: inSlot("ide2", "old:107/vm-107-cloudinit.qcow2"), onto: "files", images: []string{raw}, fails: true,
 		},
 		"cloud-init: freed under another name": {backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "alias", images: []string{raw}},
+		"cloud-init: under a disabled name": {
+			backup: inSlot("ide2", raw), present: inSlot("ide2", "retired:107/vm-107-cloudinit.raw"), images: []string{raw}, fails: true,
+		},
+		"cloud-init: under a name for other nodes": {
+			backup: inSlot("ide2", raw), present: inSlot("ide2", "remote:107/vm-107-cloudinit.raw"), images: []string{raw}, fails: true,
+		},
 		"cloud-init: a leftover that only looks the same": {
 			backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "twin",
 			images: []string{raw, "twin:107/vm-107-cloudinit.raw"}, fails: true,

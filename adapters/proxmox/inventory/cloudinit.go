@@ -91,7 +91,7 @@ func (cl *Cluster) CloudInitConflict(ctx context.Context, seen op.Observed, pres
 		return "", nil
 	}
 
-	keys := st.drivesWith(present, volid)
+	keys := st.drivesWith(seen.Node, present, volid)
 	isFreed := slices.ContainsFunc(keys, func(key string) bool { return a.DefaultStorages[key] != "" }) // only restored slots are
 	switch {
 	case isFreed:
@@ -107,18 +107,31 @@ func (cl *Cluster) CloudInitConflict(ctx context.Context, seen op.Observed, pres
 
 // drivesWith returns the drives of a guest that have a volume, also under another name of its storage. Only the storages' definitions
 // prove that. If a file that merely looks the same counted as freed, the restore would fail after it has deleted the disks.
-func (st *Storages) drivesWith(guest GuestConfig, volid string) (keys []string) {
+func (st *Storages) drivesWith(node string, guest GuestConfig, volid string) (keys []string) {
 	storage, name, _ := strings.Cut(volid, ":")
 	own := st.byName(storage)
 
 	for _, key := range slices.Sorted(maps.Keys(guest.Drives)) {
 		storage, has, _ := strings.Cut(guest.Drives[key], ":")
 		other := st.byName(storage)
-		if has == name && own.relationTo(other) == sameBacking && own.ThinPool == other.ThinPool {
+		if has == name && other.freesFor(own, node) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// freesFor reports whether a node that frees a volume on this storage also frees its name on another one, which works.
+func (s storage) freesFor(o storage, node string) bool {
+	if s.Name == o.Name {
+		return true
+	}
+
+	// A node frees nothing on a storage that it can't use. Two storages of ZFS over iSCSI may differ only in their portals,
+	// which relationTo ignores.
+	isUsable := s.On(node) && !bool(s.Disabled)
+	isAlias := s.relationTo(o) == sameBacking && s.ThinPool == o.ThinPool && s.Type != "zfs"
+	return isUsable && isAlias
 }
 
 // CloudInitOnVolumeChain returns the destination of a restore's cloud-init image, if that is a qcow2 image on LVM with volume chains.
