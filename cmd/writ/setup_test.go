@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -226,6 +227,27 @@ func TestUndoRemovesTrialGuest(t *testing.T) {
 		if err := root.Do(t.Context(), http.MethodGet, guest+"/config", nil, nil); (err == nil) != changed {
 			t.Errorf("with a disk of its own: %t; read after undo: %v\n%s", changed, err, said)
 		}
+	}
+}
+
+// If the configuration names the wrong cluster, the secrets still work on the right one.
+func TestUndoAsksBeforeRemovingSecretsThatHostDoesNotKnow(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	s, _ := newSetUpSite(t)
+	undo := append(slices.Clone(s.Setup.Args), "--undo")
+	s.Load(s.Path("site/writ.yaml"))
+	secret := s.Conf.Host.Proxmox.TokenSecretFile
+	mustRun(t, undo...)
+	must(t, os.WriteFile(secret, []byte("secret\n"), 0o600))
+
+	unconfirmed := slices.DeleteFunc(slices.Clone(undo), func(arg string) bool { return arg == "--yes" })
+	if said, _ := runs(t, unconfirmed...); files.Missing(secret) || !strings.Contains(said, secret) {
+		t.Errorf("want %s named and kept:\n%s", secret, said)
+	}
+
+	if said := mustRun(t, undo...); !files.Missing(secret) {
+		t.Errorf("want %s removed:\n%s", secret, said)
 	}
 }
 

@@ -92,7 +92,7 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		if !hadGuest {
 			a.Say("The host has nothing that writ setup made for this ledger.")
 		}
-		return removeSecrets(c.Host.Proxmox, names) // an interrupted run may have left them
+		return a.removeLeftSecrets(ctx, c.Host.Proxmox, names, f.yes)
 	}
 	if err := a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes); err != nil {
 		return err
@@ -101,18 +101,37 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	return removeSecrets(c.Host.Proxmox, names)
 }
 
+// removeLeftSecrets removes the secrets that an interrupted run has left. It asks, because another cluster doesn't have them either.
+func (a *app) removeLeftSecrets(ctx context.Context, p config.Proxmox, names hostNames, yes bool) error {
+	left := secretFiles(p, names)
+	if len(left) == 0 {
+		return nil
+	}
+
+	a.Say("These files have secrets that %s doesn't know: %s", p.URL, strings.Join(left, ", "))
+	if err := a.ConfirmOrExit(ctx, yes, "Remove them?", "The files stay."); err != nil {
+		return err
+	}
+	return removeSecrets(p, names)
+}
+
 // removeSecrets removes the files of the credentials that setup made. The host must no longer have those credentials.
 func removeSecrets(p config.Proxmox, names hostNames) (err error) {
-	madeBySetup := map[string]bool{
-		p.TokenSecretFile: p.TokenID == names.reader,
-		p.PasswordFile:    p.User == names.launcher,
-	}
-	for path, made := range madeBySetup {
-		if made && !files.Missing(path) {
-			err = errors.Join(err, durable.Remove(path))
-		}
+	for _, path := range secretFiles(p, names) {
+		err = errors.Join(err, durable.Remove(path))
 	}
 	return err
+}
+
+// secretFiles returns the files that exist for the credentials that setup made.
+func secretFiles(p config.Proxmox, names hostNames) (all []string) {
+	if p.TokenID == names.reader {
+		all = append(all, p.TokenSecretFile)
+	}
+	if p.User == names.launcher {
+		all = append(all, p.PasswordFile)
+	}
+	return slices.DeleteFunc(all, func(path string) bool { return path == "" || files.Missing(path) })
 }
 
 // askToStop ends the first of two runs. Its exit code isn't 0, because a script would then remove the package too early.
