@@ -44,6 +44,8 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 		{ID: "remote", Type: "dir", Path: "/mnt/files", Nodes: []string{"pve2"}},
 		{ID: "twin", Type: "dir", Path: "/mnt/twin"},
 		{ID: "inner", Type: "dir", Path: "/mnt/files/inner"},
+		{ID: "east", Type: "zfs", Pool: "tank", On: "east", Options: map[string]string{"portal": "east", "target": "iqn.2005-10.lab:pve"}},
+		{ID: "west", Type: "zfs", Pool: "tank", On: "west", Options: map[string]string{"portal": "west", "target": "iqn.2005-10.lab:pve"}},
 		{ID: "tree", Type: "btrfs"},
 		{ID: "thick", Type: "lvm"},
 		{ID: "chains", Type: "lvm", Options: map[string]string{"snapshot-as-volume-chain": "1"}},
@@ -130,6 +132,10 @@ func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
 		"cloud-init: a leftover that only looks the same": {
 			backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "twin",
 			images: []string{raw, "twin:107/vm-107-cloudinit.raw"}, fails: true,
+		},
+		"cloud-init: a leftover behind another portal": {
+			backup: inSlot("ide2", "east:vm-107-cloudinit"), present: inSlot("ide2", "east:vm-107-cloudinit"), onto: "west",
+			images: []string{"east:vm-107-cloudinit", "west:vm-107-cloudinit"}, fails: true,
 		},
 		"cloud-init: a leftover in a subfolder": {
 			backup: inSlot("ide2", raw), present: inSlot("ide2", raw), onto: "inner",
