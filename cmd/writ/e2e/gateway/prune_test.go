@@ -331,7 +331,7 @@ func TestLongPruneRenewsItsLook(t *testing.T) {
 			t.Errorf("got %d requests, and in the last one %+v, want %d, and the newest backup", len(open), open[0].Plan.Remains, backups)
 		}
 
-		// The desk for requests ignores an old look. Without a new one, each remaining request would list the backups by itself.
+		// The desk for requests ignores an old look. Without a new one, each remaining request would list the backups again.
 		if lists := countCalls(w.Calls.Take(), "/storage/tank/content?"); lists > 4 {
 			t.Errorf("got %d lists of the backups, want at most 4", lists)
 		}
