@@ -242,8 +242,9 @@ func TestUndoAsksBeforeRemovingSecretsThatHostDoesNotKnow(t *testing.T) {
 	must(t, os.WriteFile(secret, []byte("secret\n"), 0o600))
 
 	unconfirmed := slices.DeleteFunc(slices.Clone(undo), func(arg string) bool { return arg == "--yes" })
-	if said, _ := runs(t, unconfirmed...); files.Missing(secret) || !strings.Contains(said, secret) {
-		t.Errorf("want %s named and kept:\n%s", secret, said)
+	said, _ := runs(t, unconfirmed...)
+	if files.Missing(secret) || !strings.Contains(said, secret) || !strings.Contains(said, "host.proxmox.url") {
+		t.Errorf("want %s named and kept, and the fix for a wrong cluster:\n%s", secret, said)
 	}
 
 	if said := mustRun(t, undo...); !files.Missing(secret) {

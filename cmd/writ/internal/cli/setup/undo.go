@@ -101,7 +101,8 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	return removeSecrets(c.Host.Proxmox, names)
 }
 
-// removeLeftSecrets removes the secrets that an interrupted run has left. It asks, because another cluster doesn't have them either.
+// removeLeftSecrets removes the secrets that an interrupted run has left. It asks first, because the configuration may name the
+// wrong cluster.
 func (a *app) removeLeftSecrets(ctx context.Context, p config.Proxmox, names hostNames, yes bool) error {
 	left := secretFiles(p, names)
 	if len(left) == 0 {
@@ -109,6 +110,7 @@ func (a *app) removeLeftSecrets(ctx context.Context, p config.Proxmox, names hos
 	}
 
 	a.Say("These files have secrets that %s doesn't know: %s", p.URL, strings.Join(left, ", "))
+	a.Say("If that is the wrong cluster, they may still work. Then keep them, and correct host.proxmox.url.")
 	if err := a.ConfirmOrExit(ctx, yes, "Remove them?", "The files stay."); err != nil {
 		return err
 	}
