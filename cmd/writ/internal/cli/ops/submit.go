@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -186,6 +187,9 @@ func (a *app) submit(ctx context.Context, f submitFlags, d submission) error {
 func readSubmission(path, intentPath string) (submission, error) {
 	if intentPath == "" {
 		raw, u, err := writfile.ReadWrit(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return submission{}, fmt.Errorf("%w\nCheck the path, or make the file with writ sign", err)
+		}
 		if err != nil {
 			return submission{}, err
 		}
