@@ -121,16 +121,17 @@ func (st *Storages) drivesWith(node string, guest GuestConfig, volid string) (ke
 	return keys
 }
 
-// freesFor reports whether a node that frees a volume on this storage also frees its name on another one, which works.
-func (s storage) freesFor(o storage, node string) bool {
-	if s.Name == o.Name {
+// freesFor reports whether freeing a volume on this storage also frees its name on a restore's destination.
+// It only reads definitions, so it misses an alias that is offline while the destination works.
+func (s storage) freesFor(destination storage, node string) bool {
+	if s.Name == destination.Name {
 		return true
 	}
 
 	// A node frees nothing on a storage that it can't use. Two storages of ZFS over iSCSI may differ only in their portals,
 	// which relationTo ignores.
 	isUsable := s.On(node) && !bool(s.Disabled)
-	isAlias := s.relationTo(o) == sameBacking && s.ThinPool == o.ThinPool && s.Type != "zfs"
+	isAlias := s.relationTo(destination) == sameBacking && s.ThinPool == destination.ThinPool && s.Type != "zfs"
 	return isUsable && isAlias
 }
 

@@ -19,7 +19,8 @@ import (
 type command struct {
 	name, line string
 	prepare    func(site)
-	// changesHost gives each interruption a new cluster. That takes long, so only the long level tries all interruptions.
+	// changesHost gives each interruption a new site, for a command that changes the host or needs a running service. That takes
+	// long, so only the long level tries all interruptions.
 	changesHost bool
 	// except is an interruption that can't be tried on the command.
 	except interruption
