@@ -274,3 +274,22 @@ func TestContentByKindOfStorage(t *testing.T) {
 	body := string(r.call("GET", content+"tank/content?content=images", admin, "").Body)
 	check(t, "a container's disk without the container", strings.Contains(body, "subvol-105-disk-0"), true)
 }
+
+func TestDestroyWaitsForTheStorage(t *testing.T) {
+	r := newRig(t, pvesim.Pace{})
+	r.vm(105, 1)
+	r.ct(200)
+	release, _ := r.sim.HoldStorageLock("pve1", "local-lvm")
+
+	machine, container := r.upid("DELETE", "/nodes/pve1/qemu/105", admin), r.upid("DELETE", "/nodes/pve1/lxc/200", admin)
+	r.clock.Advance(11 * time.Second)
+	check(t, "machine", r.exit(machine), "WARNINGS: 1")
+	check(t, "container", r.exit(container), "can't lock file '/var/lock/pve-manager/pve-storage-local-lvm' - got timeout")
+	check(t, "freed", r.count(cluster.VolumeFreed), 0)
+
+	container = r.upid("DELETE", "/nodes/pve1/lxc/200", admin)
+	r.clock.Advance(5 * time.Second)
+	release()
+	r.clock.Advance(time.Second)
+	check(t, "after a short wait", r.exit(container), "OK")
+}

@@ -160,12 +160,22 @@ var numbers = map[GuestKind]map[string]bool{
 // JSONValues converts values to the JSON types of the API.
 func JSONValues(kind GuestKind, values map[string]string) map[string]any {
 	out := map[string]any{}
-	for k, v := range values {
-		if n, err := strconv.Atoi(v); err == nil && (numbers[kind][k] || k == "snaptime") {
+	var rawLines [][2]string
+	for _, k := range slices.Sorted(maps.Keys(values)) {
+		v := values[k]
+		n, err := strconv.Atoi(v)
+		switch {
+		case strings.HasPrefix(k, "lxc.") && k != "lxc.environment.runtime":
+			rawLines = append(rawLines, [2]string{k, v})
+		case err == nil && (numbers[kind][k] || k == "snaptime"):
 			out[k] = n
-			continue
+		default:
+			out[k] = v
 		}
-		out[k] = v
+	}
+
+	if len(rawLines) > 0 {
+		out["lxc"] = rawLines
 	}
 	if d := values["description"]; d != "" {
 		out["description"] = ShownDescription(kind, d)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
 // destroyGuest is DELETE of a guest. Some checks fail in the reply, and the task repeats them under the config's lock.
@@ -188,7 +189,31 @@ func (d *destroy) free(t *cluster.Task, volid string) string {
 		t.Warn("failed to get path and owner of volume '" + volid + "': " + d.s.storages.Usable(store, t.Node))
 		return ""
 	}
-	failure := d.remove(t, volid)
+	if st := d.s.storages.Stores[store]; st != nil && !t.Interrupted {
+		if key, _ := st.Lock(t.Node); d.s.cluster.Locks.At(key).Held() {
+			t.Prepend(d.freeAfterLock(st, volid))
+			return ""
+		}
+	}
+	return d.report(t, volid, d.remove(t, volid))
+}
+
+// freeAfterLock removes a volume once its busy storage's lock is free. (pve-storage: PVE::Storage#vdisk_free)
+func (d *destroy) freeAfterLock(st *storage.Storage, volid string) cluster.Stage {
+	return cluster.Stage{Name: "storage-lock", Wait: func(t *cluster.Task, resume func(string)) {
+		key, failed := st.Lock(t.Node)
+		t.TakeLock(key, cluster.LockTimeout, failed, func(failure string) {
+			if failure == "" {
+				failure = d.remove(t, volid)
+				t.Unlock()
+			}
+			resume(d.report(t, volid, failure))
+		})
+	}}
+}
+
+// report returns the error with which a volume's failure ends the task. A VM's task only logs it.
+func (d *destroy) report(t *cluster.Task, volid, failure string) string {
 	if failure == "" || d.kind == cluster.LXC {
 		return failure
 	}

@@ -97,6 +97,7 @@ func guestPending(kind cluster.GuestKind) func(*call) {
 		for key, value := range g.show() {
 			byKey[key] = map[string]any{"key": key, "value": value}
 		}
+		delete(byKey, "lxc") // the host leaves out raw lines (pve-guest-common: PVE::GuestHelpers#config_with_pending_array)
 
 		next := cluster.JSONValues(kind, g.Conf.Next())
 		for key, change := range g.Conf.Pending {
