@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -155,7 +156,7 @@ func restorable(config inventory.GuestConfig, a inventory.Archive) []string {
 		now, stated := sizes[volid]
 		_, canGrow := resizable[volid]
 		sameSize := size == now || op.IsRoundedUp(size, now) || !canGrow
-		saved[volid] = known == stated && sameSize
+		saved[volid] = saved[volid] || (known == stated && sameSize) // a volume can be attached twice, with an outdated size
 	}
 	for key, volid := range config.Drives {
 		if config.DriveOption(key, "media") == "cdrom" {
@@ -173,9 +174,10 @@ func missingIn(b *op.BackupSeen, volumes []string, config inventory.GuestConfig)
 			continue
 		}
 		name := volid
-		for key, at := range config.Drives {
-			if at == volid {
+		for _, key := range slices.Sorted(maps.Keys(config.Drives)) {
+			if config.Drives[key] == volid {
 				name = fmt.Sprintf("%s (%s)", key, volid)
+				break
 			}
 		}
 		missing = append(missing, name)

@@ -1,6 +1,7 @@
 package proxmox_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -200,5 +201,22 @@ func TestFindBackup(t *testing.T) {
 				t.Errorf("got %+v, %q, %v; want a backup of %v", got, lacks, err, r.query.Volumes)
 			}
 		})
+	}
+}
+
+func TestVolumeAttachedTwiceAlwaysGetsTheSameVerdict(t *testing.T) {
+	const volume = "local-lvm:vm-107-disk-1"
+	for options, lacks := range map[string]string{",backup=1": "", "": "mp0 (" + volume + ")"} {
+		r := newRecycledRig(t, pvesim.LXC, map[string]string{
+			"mp0": volume + ",mp=/a,size=2G" + options, "mp1": volume + ",mp=/b,size=1G" + options, "mp2": volume + ",mp=/c,size=1G" + options,
+		})
+		r.save("pbs")
+
+		for range 20 { // the order of a map changes with each loop
+			got, err := r.Host.FindBackup(t.Context(), r.query)
+			if err != nil || (got.Seen == nil) != (lacks != "") || !strings.Contains(fmt.Sprintf("%+v", got), lacks) {
+				t.Fatalf("got %+v and %v, want a backup that lacks %q", got, err, lacks)
+			}
+		}
 	}
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Sizes returns the size of each volume for which the configuration states one.
+// Sizes returns the size of each volume for which the configuration states one. A volume can be attached twice. A resize
+// only updates one entry, and only grows the volume, so the larger size is right.
 func (c GuestConfig) Sizes() map[string]int64 {
 	sizes := make(map[string]int64)
 	for key, volid := range c.Drives {
 		if n, ok := ParseSize(c.DriveOption(key, "size")); ok {
-			sizes[volid] = n
+			sizes[volid] = max(n, sizes[volid])
 		}
 	}
 	return sizes
