@@ -70,12 +70,3 @@ func TestSearchesShareReads(t *testing.T) {
 		}
 	})
 }
-
-func TestRawMountEntriesAreMentions(t *testing.T) {
-	config := proxmoxtest.Data(`[{"key":"lxc","value":[["lxc.mount.entry","/tank/data mnt/data none bind 0 0"]]}]`)
-	h := proxmoxtest.NewRawHost(t).On("GET /nodes/pve1/lxc/106/pending", config).Host()
-	got, err := h.Mentions(t.Context(), inventory.Placement{Guest: op.Guest{Type: op.LXC, VMID: 106}, Node: "pve1"}, time.Now())
-	if want := []inventory.Mention{{Key: "lxc", Value: "/tank/data"}}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %v, %v, want %v", got, err, want)
-	}
-}

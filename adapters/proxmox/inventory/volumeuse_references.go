@@ -335,7 +335,8 @@ func (l *runningSearch) namedBy(ctx context.Context, g Placement, since time.Tim
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, references(g, "", more)...)
+		isKnown := func(r Reference) bool { return r.key != "lxc" } // only the raw lines are missing so far
+		found = append(found, slices.DeleteFunc(references(g, "", more), isKnown)...)
 	}
 
 	if !slices.Contains(l.owners, g.Guest.VMID) {

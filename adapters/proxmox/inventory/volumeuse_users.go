@@ -78,7 +78,9 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
 	}
 	for _, volid := range q.VolIDs {
-		storage, _, _ := strings.Cut(volid, ":")
+		storage, name, _ := strings.Cut(volid, ":")
+		s.raw = s.raw || folderName.MatchString(name)
+
 		spread, err := st.seenElsewhere(ctx, q.Node, storage)
 		if err != nil {
 			return nil, SkippedGuests{}, err
@@ -105,6 +107,10 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 	}
 	return uses, skipped, nil
 }
+
+// folderName matches the volumes that are folders on their node: ZFS datasets, Btrfs subvolumes and plain directories. Other containers
+// can mount those with a raw lxc.mount.entry.
+var folderName = regexp.MustCompile(`(?:^|/)(?:sub|base)vol-[^/]+$|\.subvol$`)
 
 // LeadsToDisk reports whether a guest on a node would use one of the disks of disksNode if its configuration had a volume id or a
 // path. It judges as [Storages.Users] does. A linked clone doesn't count, because it never writes to its base.

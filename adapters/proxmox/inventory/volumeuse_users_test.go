@@ -214,3 +214,30 @@ func TestApprovalCoversExactlyTheUnreadGuestsOfALargeNode(t *testing.T) {
 		t.Errorf("another guest in its place: got %q, want only that guest named", why)
 	}
 }
+
+// The host shows raw lines in a container's config, but not among its pending changes.
+func TestFolderMountedByRawLineIsInUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		storage, mounts string
+		isInUse         bool
+	}{
+		"a folder inside the volume": {"local-zfs", "/rpool/data/subvol-107-disk-0/srv/books", true},
+		"another folder":             {"local-zfs", "/rpool/data/subvol-108-disk-0", false},
+		"no volume is a folder":      {"local-lvm", "/srv/books", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			r.Sim.AddZFS()
+			r.Guest(pvesim.LXC, func(g *pvesim.Guest) { g.Disks = []string{c.storage + ":1"} })
+			r.Neighbour(106, "pve1", pvesim.LXC, map[string]string{"lxc.mount.entry": c.mounts + " books none bind,create=dir 0 0"})
+			if c.storage == "local-lvm" { // the second read isn't needed, so its failure does no harm
+				r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/lxc/106/config", Status: 500})
+			}
+
+			_, why := r.Look(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.LXC))
+			if strings.Contains(why, "lxc/106 lxc (as "+c.mounts+")") != c.isInUse {
+				t.Errorf("got the obstacles %q, want in use: %t", why, c.isInUse)
+			}
+		})
+	}
+}
