@@ -97,14 +97,17 @@ func Unexpected(member, signed, found string) Obstacle {
 // DidNotRestore begins the reason that names the settings which a successful restore has left out.
 const DidNotRestore = "the host did not restore "
 
-// DroppedNote returns that reason as a suffix for a message; empty if there is none.
-func (e *Succeeded) DroppedNote() string {
+// KeptAsUnused begins the reason that names the old disks which have survived a successful restore.
+const KeptAsUnused = "the host has kept old disks as unused ones: "
+
+// DroppedNote returns those two reasons as a suffix for a message; empty if there is neither.
+func (e *Succeeded) DroppedNote() (note string) {
 	for _, reason := range e.Evidence.Reasons {
-		if strings.HasPrefix(reason, DidNotRestore) {
-			return "; " + reason
+		if strings.HasPrefix(reason, DidNotRestore) || strings.HasPrefix(reason, KeptAsUnused) {
+			note += "; " + reason
 		}
 	}
-	return ""
+	return note
 }
 
 // NothingSent follows the cause in the message of an op that failed before its launch. Advice may follow it.

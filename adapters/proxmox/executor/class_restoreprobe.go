@@ -73,7 +73,7 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	case s.Gone != "":
 		return goneInRestore(ctx, s)
 	case p.taskSucceeded():
-		return withOldVolumes(ctx, s, withDropped(p, afterSuccessfulRestore(s))), nil
+		return withOldVolumes(ctx, s, withUnusedDisks(s, withDropped(p, afterSuccessfulRestore(s)))), nil
 	case emptied(p.Before, s.Now) && s.taskRan():
 		return stubOfRestore(ctx, s), nil
 	case emptied(p.Before, s.Now):
@@ -142,6 +142,23 @@ func withDropped(p *Probe, f host.Finding) host.Finding {
 		f.Evidence.Reasons = append(f.Evidence.Reasons, fmt.Sprintf(
 			"%s%s: copy the lines from the task's log to /etc/pve/lxc/%d.conf on node %s",
 			op.DidNotRestore, strings.Join(keys, ", "), p.Guest.VMID, p.Before.Node))
+	}
+	return f
+}
+
+// withUnusedDisks names the old disks that the guest now lists as unused. The host does that with a disk that the backup lacks, and
+// with one that it couldn't remove, although people have signed it as lost.
+func withUnusedDisks(s *guestResult, f host.Finding) host.Finding {
+	var unused []string
+	for key, volid := range s.config.Drives {
+		if strings.HasPrefix(key, "unused") && slices.Contains(s.Probe.Before.Volumes, volid) {
+			unused = append(unused, fmt.Sprintf("%s (%s)", key, volid))
+		}
+	}
+	slices.Sort(unused)
+
+	if len(unused) > 0 && f.Evidence.Effect == op.EffectDone {
+		f.Evidence.Reasons = append(f.Evidence.Reasons, op.KeptAsUnused+strings.Join(unused, ", "))
 	}
 	return f
 }
