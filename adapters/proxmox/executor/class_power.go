@@ -135,7 +135,7 @@ const uptimeTolerance = 5 * time.Second
 func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 	w := &powerResult{
 		p: p, elapsed: time.Since(p.Attempt.Announced.At),
-		killed: api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus),
+		killed: wasKilled(p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus),
 	}
 
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)

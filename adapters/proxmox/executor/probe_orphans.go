@@ -29,7 +29,7 @@ var killedTexts = api.WholeTexts(
 //
 // If none can be running, there is no obstacle, and proof says why.
 func (p *Probe) orphanProcesses(ctx context.Context) (orphan op.Obstacle, proof string, err error) {
-	if !api.MatchAny(killedTexts, p.ExitStatus) {
+	if !wasKilled(p.ExitStatus) {
 		return op.Obstacle{}, "", nil
 	}
 	if p.neverStarted != "" {

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ const (
 	timeToUnlock  = 4 * time.Second  // a guest, whose lock is the only trace of half a rollback
 )
 
-// requirePromptLook makes the effect unknown if the target looks untouched, but people have had time to repair it. Call it after all
+// requirePromptLook makes the effect unknown if the target looks untouched, but that proves nothing. Call it after all
 // other reads of the target, because the time counts until the look's end.
 func (p *Probe) requirePromptLook(ctx context.Context, f host.Finding) (host.Finding, error) {
 	limit := p.repairTime()
@@ -58,8 +59,7 @@ func (p *Probe) repairTime() time.Duration {
 
 // failedWithin reports whether the attempt's task is known to have failed so recently, by its node's clock.
 func (p *Probe) failedWithin(ctx context.Context, limit time.Duration) (bool, error) {
-	// A node lists as a task's end the time when it noticed that. If the task died with its node, that is after the outage.
-	if wasKilled(p.ExitStatus) {
+	if !p.allowsPromptLook(p.ExitStatus) {
 		return false, nil
 	}
 
@@ -78,9 +78,31 @@ func (p *Probe) failedWithin(ctx context.Context, limit time.Duration) (bool, er
 
 	// Any of them may have done the damage. An end in the future means that the clock was set back.
 	isLate := func(row inventory.TaskRow) bool {
-		return wasKilled(row.Status) || now.Sub(time.Unix(int64(*row.End), 0)).Abs() >= limit
+		return !p.allowsPromptLook(row.Status) || now.Sub(time.Unix(int64(*row.End), 0)).Abs() >= limit
 	}
 	return !slices.ContainsFunc(failures, isLate), nil
+}
+
+// allowsPromptLook reports whether a prompt look can prove anything about a task that has failed in this way.
+func (p *Probe) allowsPromptLook(exitStatus string) bool {
+	if p.Attempt.Class != op.SnapshotRollback {
+		// A node lists as a task's end the time when it noticed that. If the task died with its node, that is after the outage.
+		return !wasKilled(exitStatus)
+	}
+
+	// A stopped guest can look untouched after a whole rollback, however soon writ looks: root can unlock it while the task is
+	// running, and the start of a snapshot with memory can fail after the task has restored the same configuration. So the error must
+	// show how far the task got. It waits for the guest's lock file before its first change, and later only while the guest is locked.
+	return exitStatus == lockFileTimeout(p.Guest) || api.MatchAny(p.NoEffect, exitStatus)
+}
+
+// lockFileTimeout returns the error of a task that didn't get a guest's own lock file.
+func lockFileTimeout(g op.Guest) string {
+	file := fmt.Sprintf("/var/lock/qemu-server/lock-%d.conf", g.VMID)
+	if g.Type == op.LXC {
+		file = fmt.Sprintf("/run/lock/lxc/pve-config-%d.lock", g.VMID)
+	}
+	return "can't lock file '" + file + "' - got timeout"
 }
 
 // listedFailures returns the failed tasks that may be the attempt's, if the node lists their end. There are several if the call was

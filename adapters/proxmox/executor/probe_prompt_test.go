@@ -14,6 +14,8 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
+const lockFileTimeout = "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout"
+
 // failUntouched runs an op whose task fails before it changes anything.
 func failUntouched(r *proxmoxtest.ClassRig, in op.Intent, text string) (*proxmoxtest.Order, proxmoxtest.Ending) {
 	o := r.Order(in)
@@ -60,7 +62,8 @@ func TestUntouchedTargetOnlyProvesNoEffectPromptly(t *testing.T) {
 		"restore":                 {op.RestoreOverwrite, guest, late, 15 * time.Second},
 		"volume":                  {op.VolumeDelete, image, late, 15 * time.Second},
 		"backup":                  {op.BackupDelete, (*proxmoxtest.ClassRig).OneOf, late, 15 * time.Second},
-		"rollback":                {op.SnapshotRollback, guest, late, 4 * time.Second},
+		"rollback":                {op.SnapshotRollback, guest, lockFileTimeout, 4 * time.Second},
+		"rollback of a locked VM": {op.SnapshotRollback, guest, early, 0},
 		"deletion of a snapshot":  {op.SnapshotDelete, guest, late, 0},
 		"error before any effect": {op.GuestDestroy, guest, early, 0},
 	} {
@@ -105,10 +108,14 @@ func TestLookIsLateIfTheTaskIsNotListed(t *testing.T) {
 }
 
 func TestOnlyTimeoutOnTheGuestsLockAllowsAPromptLook(t *testing.T) {
-	const flock = "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout"
-
 	for text, want := range map[string]op.Effect{
-		flock: op.EffectNone, "command 'lvconvert' failed: got timeout": op.EffectUnknown, "received interrupt": op.EffectUnknown,
+		lockFileTimeout: op.EffectNone,
+
+		"command 'lvconvert' failed: got timeout": op.EffectUnknown,
+		"received interrupt":                      op.EffectUnknown,
+		"an unknown error":                        op.EffectUnknown,
+		"can't lock file '/var/lock/qemu-server/lock-108.conf' - got timeout":         op.EffectUnknown,
+		"can't lock file '/var/lock/pve-manager/pve-storage-local-lvm' - got timeout": op.EffectUnknown,
 	} {
 		t.Run(text, func(t *testing.T) {
 			r := newStillRig(t, true)
