@@ -77,6 +77,9 @@ func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) op.Obs
 	if said.On.Storages == nil {
 		c.needsStorages(path, s)
 	}
+	if warning := idleTargets(said.Classes, said.On); warning != "" {
+		c.policy.warnings = append(c.policy.warnings, path+": "+warning)
+	}
 	return s
 }
 

@@ -346,5 +346,10 @@ func scopeText(classes []op.Class, on On, only Only) string {
 	add(&limits, ", only if named ", only.Names, " or ")
 	add(&limits, ", only if tagged ", only.Tags, " and ")
 	add(&limits, ", only on node ", only.Nodes, " or ")
-	return strings.Join(names, ", ") + " on " + strings.Join(grants, " and ") + strings.Join(limits, "")
+
+	words := strings.Join(names, ", ") + " on " + strings.Join(grants, " or ") + strings.Join(limits, "")
+	if note := StorageNote(classes, on.Storages); note != "" {
+		words += " (" + note + ")"
+	}
+	return words
 }

@@ -450,3 +450,24 @@ func FuzzCompile(f *testing.F) {
 		}
 	})
 }
+
+func TestWarnsOfGuestsThatLimitNoClass(t *testing.T) {
+	for _, c := range []struct {
+		classes []op.Class
+		on      gate.On
+		want    string
+	}{
+		{[]op.Class{op.BackupDelete}, gate.On{VMIDs: []string{"602"}, Storages: []string{"pr"}}, "allow[0]: on.vmids can't"},
+		{[]op.Class{op.VolumeDelete, op.StorageWipe}, gate.On{Pools: []string{"ci"}, Storages: []string{"pr"}}, "allow[0]: on.pools can't"},
+		{[]op.Class{op.BackupDelete}, gate.On{Storages: []string{"pr"}}, ""},
+		{[]op.Class{op.BackupDelete, op.GuestStop}, gate.On{VMIDs: []string{"602"}, Storages: []string{"pr"}}, ""},
+	} {
+		doc := document()
+		edit(func(r *gate.Role) { r.Allow = []gate.Rule{{Classes: c.classes, On: c.on}} })(&doc)
+
+		got := strings.Join(must(gate.Compile(doc, serial)).Warnings(), "\n")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%v on %+v: got the warnings %q, want %q", c.classes, c.on, got, c.want)
+		}
+	}
+}

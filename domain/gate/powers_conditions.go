@@ -24,7 +24,7 @@ func (p power) targetsInWords() (object string, conditions []string) {
 	case isGrantedByTopic(p.class):
 		object = "with the topic " + orList(first.topics)
 	case !p.class.ActsOnGuest():
-		object = "on " + first.storagesInWords()
+		object = "on " + first.storagesInWords() + forEveryGuest
 	default:
 		object = first.noun()
 	}

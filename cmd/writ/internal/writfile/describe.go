@@ -348,9 +348,7 @@ func limitsInWords(limits []signedop.Limit) string {
 func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	fmt.Fprintf(w, "  %s.\n\n", StandingHeadline(s))
 	describeUndo(w, s)
-	describeTerm(w, "VMIDs", strings.Join(s.On.VMIDs, ", "))
-	describeTerm(w, "Pools", strings.Join(s.On.Pools, ", "))
-	describeTerm(w, "Storages", strings.Join(s.On.Storages, ", "))
+	describeTargets(w, s)
 	describeTerm(w, "Only names", strings.Join(s.Only.Names, ", "))
 	describeTerm(w, "Only tags", strings.Join(s.Only.Tags, ", "))
 	describeTerm(w, "Only nodes", strings.Join(s.Only.Nodes, ", "))
@@ -365,6 +363,7 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", and limited by that role's rules", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))
 	warnOfUserConfig(w, s)
+	WarnOfIdleTargets(w, s)
 }
 
 // describeUndo says whether a standing order's removals can be undone.

@@ -352,5 +352,8 @@ func ruleWords(r gate.Rule) string {
 	if only != "" {
 		s += "; only with " + only
 	}
+	if note := gate.StorageNote(r.Classes, r.On.Storages); note != "" {
+		s += "; " + note
+	}
 	return s
 }

@@ -282,6 +282,7 @@ func submitFile[T any](
 		}
 		if file.Standing != nil { // it may have been signed without the service, or long ago
 			powerchange.Plan{Sign: new(file.Standing.Unverified())}.Show(cmd.Context(), a.Err, c, a.Now())
+			writfile.WarnOfIdleTargets(console.SafeWriter{W: a.Err}, file.Standing.Unverified())
 		}
 		return changeStanding(cmd.Context(), a, c, path, map[string][]byte{"envelope": file.Raw}, text)
 	}

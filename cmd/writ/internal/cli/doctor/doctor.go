@@ -173,6 +173,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr.checkChanges(ctx)
 	dr.checkTraces(ctx)
 	dr.checkLedger(ctx)
+	dr.checkStandingOrders(ctx)
 	dr.checkAttention(ctx)
 	done()
 	if err := ctx.Err(); err != nil {
