@@ -45,7 +45,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 
 	by := g.callerWithSharedTask(r, c, who)
 	upids, reasons := make([]string, len(all)), make([]string, len(all))
-	slots := make(chan struct{}, guestsAtOnce)
+	slots := make(chan struct{}, guestsAtOnce) // an order only holds one until it is on record, which may take a read of its guest
 	var orders sync.WaitGroup
 	for i, in := range all {
 		orders.Go(func() {

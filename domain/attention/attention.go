@@ -41,7 +41,7 @@ const (
 	Background  Kind = "background"  // work keeps failing
 	Storage     Kind = "storage"     // is nearly full, and holds guests that wait
 	OrderEnds   Kind = "order-ends"  // a standing order
-	Tool        Kind = "tool"        // can't remove guests, or the policy rejects its standing order
+	Tool        Kind = "tool"        // can't remove guests, has lost calls, or the policy rejects its standing order
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 	Building    Kind = "building"    // a view is being built
 )

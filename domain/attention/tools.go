@@ -2,11 +2,14 @@ package attention
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Client is a named credential at the gateway.
@@ -15,6 +18,29 @@ type Client struct{ Name, Credential string }
 // OfBlockedTool is the entry of a tool whose removals would be refused.
 func OfBlockedTool(name string, why error, remedy string) Entry {
 	return Entry{Kind: Tool, Subject: name, Notify: IfLasting, Text: fmt.Sprintf("%s can't remove guests: %v", name, why), Remedy: remedy}
+}
+
+// droppedCallsShown is how long calls that were given up need attention. By then, a daily job has repeated them.
+const droppedCallsShown = 24 * time.Hour
+
+// OfDroppedCalls lists the clients whose calls writ has given up after a restart. A client that doesn't follow its task never learns
+// of that. byClient has the time of each call's end.
+func OfDroppedCalls(byClient map[string][]time.Time, now time.Time) (all []Entry) {
+	for _, name := range slices.Sorted(maps.Keys(byClient)) {
+		recent := slices.DeleteFunc(slices.Clone(byClient[name]), func(at time.Time) bool { return now.Sub(at) >= droppedCallsShown })
+		if len(recent) == 0 {
+			continue
+		}
+
+		last := slices.MaxFunc(recent, time.Time.Compare)
+		all = append(all, Entry{
+			Kind: Tool, Subject: "dropped calls of " + name, Notify: OnceIfLasting, Requesters: []string{name},
+			Text: fmt.Sprintf("After a restart, writ gave up on %s of %s, most recently at %s. Nothing was deleted for them",
+				text.Count(len(recent), "call", "calls"), name, last.Format(time.RFC3339)),
+			Remedy: "Run the tool again. To see the calls: writ ops ls --all. This entry ends after a day",
+		})
+	}
+	return all
 }
 
 // OfUnreachableOrders lists the standing orders that no call can use, because a client has got or lost its name.

@@ -26,15 +26,15 @@ func (d *Desk) Waiting(ctx context.Context, vmid int) (*bin.Guest, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.ifStillHeld(ctx, g)
+	return d.ifStillHeld(ctx, opCall{}, g)
 }
 
 // ifStillHeld returns a wait unless it has ended, or its guest is gone.
-func (d *Desk) ifStillHeld(ctx context.Context, g bin.Guest) (*bin.Guest, error) {
+func (d *Desk) ifStillHeld(ctx context.Context, call opCall, g bin.Guest) (*bin.Guest, error) {
 	if !g.IsHeld() {
 		return nil, nil //nolint:nilnil // it doesn't wait
 	}
-	seen, err := d.readOwner(ctx, g.Order.Target.Owner())
+	seen, err := d.ownerFor(ctx, call, g.Order.Target.Owner())
 	if err != nil || !g.Holds(seen) {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (d *Desk) holdOn(ctx context.Context, call opCall) (*hold, error) {
 	for _, g := range waits {
 		held := g.Holds(call.seen)
 		if call.in.Target.Guest == nil {
-			still, err := d.ifStillHeld(ctx, g)
+			still, err := d.ifStillHeld(ctx, call, g)
 			if err != nil {
 				return nil, err
 			}

@@ -77,7 +77,7 @@ func (d *Desk) keepsOf(ctx context.Context, call opCall) (keeps []standing.Kept,
 		if len(g.Keeps) == 0 && !g.InBin() {
 			return keeps, nil
 		}
-		if guest, err = d.readOwner(ctx, target.Owner()); err != nil {
+		if guest, err = d.ownerFor(ctx, call, target.Owner()); err != nil {
 			return nil, err
 		}
 	}

@@ -2,6 +2,7 @@ package orders
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -36,6 +37,8 @@ type opCall struct {
 	after op.Nonce
 	// refusal is why people are not asked again yet; empty: they can be.
 	refusal op.Obstacle
+	// owners holds the reads that the call shares with the rest of its prune while it arrives; otherwise nil. See ownerFor.
+	owners *sync.Map
 }
 
 // readCall reads what the desk needs to decide on a new call: its guest, the guest's keep, and a wait that it would affect.
@@ -50,10 +53,14 @@ func (d *Desk) readCall(ctx context.Context, by Caller, in op.Intent) (call opCa
 		}
 	}
 
-	if call.kept, err = d.keepOf(ctx, call); err != nil {
+	arriving := call // later decisions read the owner again
+	if by.Shared != nil {
+		arriving.owners = &by.Shared.owners
+	}
+	if call.kept, err = d.keepOf(ctx, arriving); err != nil {
 		return opCall{}, err
 	}
-	if call.held, err = d.holdOn(ctx, call); err != nil {
+	if call.held, err = d.holdOn(ctx, arriving); err != nil {
 		return opCall{}, err
 	}
 	return call, nil

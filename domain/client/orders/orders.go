@@ -54,7 +54,8 @@ type SharedTask struct {
 	ID uint32
 	At time.Time
 
-	look atomic.Pointer[host.Look] // see askInPrune
+	look   atomic.Pointer[host.Look] // see askInPrune
+	owners sync.Map                  // see ownerFor
 }
 
 // An Engine reports the state of ops.
@@ -223,6 +224,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		d.prepareCall(t.Order, call, meaning) // it outlives this call
 		if by.Page {
 			return t, nil // the page shows the task's progress
+		}
+		if by.Shared != nil && takesTurns(t.Order) {
+			return t, nil // a keep only stops the deletions that are on record, so the rest of the prune must not wait for this one
 		}
 		t = d.awaitBriefly(ctx, t.Order) // programs expect the host's refusals at once
 	case t.mayRunAgain(by, d.cfg.Clock.Now()):

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,6 +39,8 @@ type world struct {
 	desk   *orders.Desk
 	drawn  byte
 
+	guestReads atomic.Int32
+
 	mu       sync.Mutex
 	guest    op.Observed
 	follows  bool // another instance leads
@@ -52,6 +55,8 @@ type world struct {
 
 	lead       *engine.LeadershipStatus // overrules follows
 	unreadable error                    // why the guest can't be read
+	hangs      bool                     // no op ends
+	looks      []*enginehost.Look       // that were handed to the desk for requests
 
 	withdrawn []op.Nonce
 	saidNo    bool // a withdrawal was its caller's own decision
@@ -95,6 +100,7 @@ func (w *world) FindGuest(context.Context, int) (op.Target, bool, error) {
 }
 
 func (w *world) ReadGuest(context.Context, op.Target) (op.Observed, error) {
+	w.guestReads.Add(1)
 	return w.guest, w.unreadable
 }
 
@@ -111,7 +117,12 @@ func (*world) TaskLog(context.Context, string) ([]string, error) { return nil, n
 
 func (w *world) Protects(op.Target) string { return w.protects }
 
-func (w *world) Wait(ctx context.Context, n op.Nonce) job.Answer { return w.Status(ctx, n) }
+func (w *world) Wait(ctx context.Context, n op.Nonce) job.Answer {
+	if w.hangs {
+		<-ctx.Done()
+	}
+	return w.Status(ctx, n)
+}
 
 func (w *world) Status(_ context.Context, n op.Nonce) job.Answer {
 	w.mu.Lock()
@@ -146,10 +157,11 @@ func (w *world) apply(n op.Nonce) {
 	s.At(now).Succeeded()
 }
 
-func (w *world) Make(_ context.Context, by request.Caller, a request.Spec) (request.Request, error) {
+func (w *world) Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error) {
 	time.Sleep(w.takes)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.looks = append(w.looks, enginehost.HandedOn(ctx))
 	if w.away > 0 {
 		w.away--
 		return request.Request{}, &request.UnavailableError{Why: "the host can't be asked"}

@@ -188,13 +188,21 @@ func (d *Desk) resume(pending pendingCall) {
 		pending.waited = max(pending.waited, d.waited(o.Nonce)) // a turn may have ended since the caller copied the call
 		now := d.cfg.Clock.Now()
 		left := client.CallTimeout - pending.age(now)
+		isInherited := !pending.adoptedAt.IsZero() && o.Epoch != lead.Epoch
+		giveUp := func(outcome string) error {
+			if isInherited {
+				outcome = client.GaveUpAfterRestart
+			}
+			return d.refuse(ctx, pending, journal.FitText(givenUp(outcome, p.delay).Error()))
+		}
+
 		switch awaited := pending.isAwaited(now); {
 		case !p.task.untried, o.Refused != nil && p.delay == nil:
 			return nil
 		case left <= 0:
-			return d.refuse(ctx, pending, journal.FitText(givenUp(false, p.delay).Error()))
+			return giveUp(gaveUp + "after " + text.DurationInWords(client.CallTimeout))
 		case !awaited && now.Sub(pending.adoptedAt) >= pollTimeout:
-			return d.refuse(ctx, pending, journal.FitText(givenUp(true, p.delay).Error()))
+			return giveUp(gaveUp + "when its caller stopped waiting")
 		case !awaited, pending.by.Client == "", lead.Suspended != nil:
 			return nil // its status names a halt
 		}
@@ -217,10 +225,11 @@ func (pending pendingCall) withRecord(o *client.Order, delay *client.Delayed) pe
 	return pending
 }
 
-// These begin the reason of a call that has ended while it was delayed. They are on record, so they are part of the format.
+// These begin and end the outcome in the reason of a call that has ended while it was delayed. They are on record, so they are part
+// of the format.
 const (
 	gaveUp     = "writ gave up on this call "
-	callerLeft = gaveUp + "when its caller stopped waiting"
+	neverLater = ", and it won't run later"
 )
 
 // A delayError says what has become of a call, and why. Only the cause can name other guests.
@@ -228,15 +237,12 @@ type delayError struct{ outcome, cause string }
 
 func (e delayError) Error() string { return e.outcome + ": " + e.cause }
 
-func givenUp(hasCallerLeft bool, last *client.Delayed) delayError {
-	outcome, cause := gaveUp+"after "+text.DurationInWords(client.CallTimeout), "writ was interrupted, or couldn't reach its ledger"
-	if hasCallerLeft {
-		outcome = callerLeft
-	}
+func givenUp(outcome string, last *client.Delayed) delayError {
+	cause := "writ was interrupted, or couldn't reach its ledger"
 	if last != nil {
 		cause = last.Why
 	}
-	return delayError{outcome + ", and it won't run later", cause}
+	return delayError{outcome + neverLater, cause}
 }
 
 // reread returns an order and its progress as they are on record now.

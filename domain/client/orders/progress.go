@@ -160,7 +160,8 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		t.Until = o.Refused.Until
 		// A call that has timed out ends with the reason of its delay.
 		if n := len(in.Delays); n > 0 && strings.HasPrefix(s.Why, gaveUp) {
-			t.namesOthers, t.delay = true, givenUp(strings.HasPrefix(s.Why, callerLeft), in.Delays[n-1])
+			outcome, _, _ := strings.Cut(s.Why, neverLater)
+			t.namesOthers, t.delay = true, givenUp(outcome, in.Delays[n-1])
 		}
 	case timedOut && in.Op.Voided != nil && len(s.ApprovedBy) > 0:
 		t.end("its request expired before it could run", at)

@@ -2,6 +2,7 @@ package orders
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
@@ -17,6 +18,17 @@ import (
 
 // deletionsAtOnce is how many deletions have their turn on a storage. The engine prepares two at a time, while the others' tasks run.
 const deletionsAtOnce = 4
+
+// ownerFor is readOwner for a call. While a prune arrives, its deletions share one read of each guest that waits or was kept. Otherwise
+// a hundred reads would delay the last order. Each deletion reads the guest again at its turn.
+func (d *Desk) ownerFor(ctx context.Context, call opCall, vmid int) (op.Observed, error) {
+	read := sync.OnceValues(func() (op.Observed, error) { return d.readOwner(ctx, vmid) })
+	if call.owners != nil {
+		first, _ := call.owners.LoadOrStore(vmid, read)
+		read, _ = first.(func() (op.Observed, error))
+	}
+	return read()
+}
 
 // A queueKey names the queue of a storage, or a client's own queue in front of that.
 type queueKey struct{ node, storage, client string }

@@ -12,7 +12,9 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -261,9 +263,56 @@ func TestPruneOnlyGoesOnAfterRestartIfItIsFollowed(t *testing.T) {
 					t.Errorf("got %d backups left, and writ gave up on a call: %t", left, gaveUp)
 				}
 				w.WantSound()
+
+				if entries := droppedCalls(w); (len(entries) == 1) == isFollowed || len(entries) > 1 {
+					t.Errorf("got the entries %q, want one if calls were given up", entries)
+				}
+				if !isFollowed {
+					pruneToOne(w, "tank")
+					passUntil(func() bool { return len(droppedCalls(w)) == 0 })
+				}
+				if entries := droppedCalls(w); len(entries) > 0 {
+					t.Errorf("after a repeat: got the entries %q, want none", entries)
+				}
 			})
 		})
 	}
+}
+
+// droppedCalls returns what writ status says about calls that were given up.
+func droppedCalls(w *servicetest.World) (entries []string) {
+	_, said := writtest.Run(w.T, approvals.Commands, "status", "--url", w.Service.URL)
+	for line := range strings.Lines(said) {
+		if strings.Contains(line, "After a restart, writ gave up on") {
+			entries = append(entries, line)
+		}
+	}
+	return entries
+}
+
+func TestKeepRightAfterPruneBeginsStopsIt(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const backups = 100
+		w := newPruneWorld(t, backups, time.Second)
+		allowPrunes(w, backups)
+
+		began := time.Now()
+		pruneToOne(w, "tank")
+		if took, ordered := time.Since(began), len(orderedNonces(w)); took > 2*time.Second || ordered != backups {
+			t.Errorf("got %d orders on record after %s, want all, as soon as the host's preview is there", ordered, took)
+		}
+
+		w.Until("the first deletion", func() bool { return oldBackups(w, "tank") < backups })
+		_, _ = w.Service.Desk.Keep(t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: 200}, "wrong retention")
+		sent := countEvents(w, op.TypeLaunching)
+		clocktest.Pass(5 * time.Minute)
+
+		if left := oldBackups(w, "tank"); left != backups-sent || left < backups-8 {
+			t.Errorf("got %d backups left, want all but the %d whose deletion was announced", left, sent)
+		}
+		w.WantSound()
+	})
 }
 
 func statusesOfCalls(w *servicetest.World) (all []request.Status) {

@@ -111,7 +111,9 @@ func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 	}
 	open, err := l.service.Desk.ListOpen(ctx)
 	statuses, unread := l.unfinishedOrders(ctx, open)
-	return slices.Concat(all, attention.OfRequests(open, l.now), attention.OfOverdue(statuses, l.now)), cmp.Or(err, unread)
+	dropped, unlisted := l.service.droppedCalls(ctx)
+	all = slices.Concat(all, attention.OfRequests(open, l.now), attention.OfOverdue(statuses, l.now), attention.OfDroppedCalls(dropped, l.now))
+	return all, cmp.Or(err, unread, unlisted)
 }
 
 // unfinishedOrders returns the open requests, the ops in flight, and the calls that are being prepared.

@@ -94,6 +94,11 @@ func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order
 	return requests.New(s.views.of(requests.View{}), s.Store).OpenCalls(ctx, now)
 }
 
+// droppedCalls lists the gateway's calls that were given up after a restart.
+func (s *Service) droppedCalls(ctx context.Context) (map[string][]time.Time, error) {
+	return requests.New(s.views.of(requests.View{}), s.Store).DroppedCalls(ctx)
+}
+
 // unfinished lists the open calls, and then the ops in flight, so that it can't miss a call that becomes an op.
 func (s *Service) unfinished(ctx context.Context) ([]op.Nonce, error) {
 	calls, err := s.openCalls(ctx, clock.System{}.Now())
