@@ -77,7 +77,7 @@ func TestCommandsFindConfiguration(t *testing.T) {
 			"sign --class volume-delete --node pve1 --volume local-lvm:vm-100-disk-0 --audience lab/3f9c2ab41d6e4a70 " +
 				"--requested-by alice --reason x --unsigned",
 		} {
-			if said, code := runs(t, strings.Fields(line)...); code == 0 || !strings.Contains(said, secret) {
+			if said, code := runs(t, writtest.Words(line)...); code == 0 || !strings.Contains(said, secret) {
 				t.Errorf("writ %s: exit code %d, and it does not look for %s:\n%s", line, code, secret, said)
 			}
 		}
@@ -157,7 +157,7 @@ func TestWrongCommandLines(t *testing.T) {
 			cancel() // if such a line is taken after all, it doesn't call a service at the default address
 		}
 		var errs strings.Builder
-		code := run(ctx, strings.Fields(line), strings.NewReader(""), io.Discard, &errs)
+		code := run(ctx, writtest.Words(line), strings.NewReader(""), io.Discard, &errs)
 		cancel()
 		if code == 0 || !strings.Contains(errs.String(), want) || strings.Contains(errs.String(), "strconv") {
 			t.Errorf("writ %s: exit code %d and %q, want %q", line, code, errs.String(), want)
@@ -209,7 +209,7 @@ func TestNoServiceOnWindows(t *testing.T) {
 		var out bytes.Buffer
 		root := newRootCmd(&console.Console{Out: &out, Err: &out})
 		refuseServices(root)
-		root.SetArgs(strings.Fields(command))
+		root.SetArgs(writtest.Words(command))
 		root.SetOut(&out)
 		if err := root.ExecuteContext(t.Context()); (err != nil && strings.Contains(err.Error(), "does not work on Windows")) != refused {
 			t.Errorf("writ %s on Windows: %v, want it refused: %v", command, err, refused)

@@ -47,7 +47,7 @@ type everyday struct{ *testing.T }
 func (e everyday) try(line string) (*writtest.Screen, int) {
 	e.Helper()
 	screen := new(writtest.Screen)
-	code := run(e.Context(), strings.Fields(line), strings.NewReader(""), screen, screen)
+	code := run(e.Context(), writtest.Words(line), strings.NewReader(""), screen, screen)
 	text := screen.String()
 	if strings.HasPrefix(line, "request ") || strings.HasPrefix(line, "bin destroy") {
 		text = nonceLine.ReplaceAllString(text, "")

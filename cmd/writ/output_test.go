@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -33,7 +34,7 @@ func TestLostOutput(t *testing.T) {
 		{"version", syscall.EPIPE, 0, ""},
 		{"--json keygen --out KEY --no-passphrase", syscall.EPIPE, 0, ""},
 	} {
-		args := strings.Fields(c.line)
+		args := writtest.Words(c.line)
 		paths := strings.NewReplacer("EXPORT", exportWithRollback, "KEY", filepath.Join(t.TempDir(), "key"))
 		for i := range args {
 			args[i] = paths.Replace(args[i])
@@ -78,7 +79,7 @@ func TestLostSecretFailsItsCommand(t *testing.T) {
 	for flags, want := range map[string]int{"--scope read": 1, "--scope read --json": 1, "--web": 1, "--scope read --out": 0} {
 		for _, lost := range []error{syscall.ENOSPC, syscall.EPIPE} {
 			_, config := tokensConfig(t)
-			args := append([]string{"token", "create", "ci", "--config", config}, strings.Fields(flags)...)
+			args := append([]string{"token", "create", "ci", "--config", config}, writtest.Words(flags)...)
 			if strings.HasSuffix(flags, "--out") {
 				args = append(args, filepath.Join(t.TempDir(), "token"))
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -36,7 +37,7 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 		{"invite ben", []question{second(""), shell(), {"May ben approve", nil}, later()}, 0, "The policy is unchanged"},
 		{"people remove alice", []question{{"Change it?", []string{""}}}, 1, "Nothing was changed"},
 	} {
-		screen, code := runAtTerminal(t, writCommand(t, strings.Fields(c.line)...), c.questions)
+		screen, code := runAtTerminal(t, writCommand(t, writtest.Words(c.line)...), c.questions)
 		if code != c.code || !strings.Contains(screen, c.says) || len(c.questions[0].answers) > 0 {
 			t.Errorf("writ %s: exit code %d, want %d and %q:\n%s", c.line, code, c.code, c.says, screen)
 		}
@@ -66,7 +67,7 @@ func TestPolicyChangesAskOnlyTheirOwnQuestions(t *testing.T) {
 		{"setup --recycle-bin 60d", []question{{"Request them again", []string{""}}, yes("Change it?")}, 0},
 		{"people remove ben", []question{{"Must a second person still approve", []string{"no"}}, yes("Change it?")}, 0},
 	} {
-		if screen, code := runAtTerminal(t, writCommand(t, strings.Fields(c.line)...), c.questions); code != c.code ||
+		if screen, code := runAtTerminal(t, writCommand(t, writtest.Words(c.line)...), c.questions); code != c.code ||
 			slices.ContainsFunc(c.questions, func(q question) bool { return len(q.answers) > 0 }) {
 			t.Fatalf("writ %s: exit code %d, want %d:\n%s", c.line, code, c.code, screen)
 		}

@@ -85,7 +85,7 @@ func newKeyPair(t *testing.T) (file, fingerprint string) {
 // wantRun runs a command, and checks its exit code and output.
 func wantRun(m *servicetest.World, line string, code int, texts ...string) string {
 	m.T.Helper()
-	said, got := runs(m.T, strings.Fields(line)...)
+	said, got := runs(m.T, writtest.Words(line)...)
 	if got != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(said, text) }) {
 		m.T.Fatalf("writ %s: exit code %d, want %d and %q:\n%s", line, got, code, texts, said)
 	}
@@ -339,7 +339,7 @@ func TestInviteLoosensNoRoleUnasked(t *testing.T) {
 
 		for _, flags := range []string{"carol --scope read,backup", "dave --scope request --owner dave"} {
 			wantRun(m, "token create "+flags, 0)
-			wantRun(m, "invite "+strings.Fields(flags)[0], 2, "a program's token")
+			wantRun(m, "invite "+writtest.Words(flags)[0], 2, "a program's token")
 		}
 	})
 }

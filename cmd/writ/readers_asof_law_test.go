@@ -34,7 +34,7 @@ type snapshot struct {
 func recordedFacts(t *testing.T, command string, flags ...string) string {
 	t.Helper()
 	var members map[string]any
-	code, said := writtest.Run(t, commands, append(strings.Fields("--json "+command), flags...)...)
+	code, said := writtest.Run(t, commands, append(writtest.Words("--json "+command), flags...)...)
 	if err := json.Unmarshal([]byte(said), &members); err != nil || (code != 0 && members["phase"] == nil) {
 		t.Fatalf("writ %s %s: got exit code %d and\n%s", command, flags, code, said)
 	}
@@ -156,7 +156,7 @@ func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
 			"recovery ls --guest 911": "No matching", "bin --state running": "qemu 105", "ops --state running": running,
 			"standing ls --state active": "terraform", "standing ls --state void": "No matching",
 		} {
-			want(t, 0, text, append(strings.Fields(line), "--url", w.Service.URL)...)
+			want(t, 0, text, append(writtest.Words(line), "--url", w.Service.URL)...)
 		}
 		queued := askService(t, w, shows...)
 

@@ -51,13 +51,13 @@ func TestReadersQuoteReasons(t *testing.T) {
 	} {
 		t.Run(line, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w, fill := worldFor(t, strings.Fields(line)[0])
+				w, fill := worldFor(t, writtest.Words(line)[0])
 				sitetest.Stop(t, w.Service)
 				await := w.Hook(config.Notify{Name: "hook"})
 				w.Start()
 				clocktest.Pass(time.Minute)
 
-				args := append(strings.Fields(fill(line)), "--url", w.Service.URL, "--reason", typedReason)
+				args := append(writtest.Words(fill(line)), "--url", w.Service.URL, "--reason", typedReason)
 				_, said := writtest.Run(t, commands, args...)
 				wantQuoted(t, line, said+shownReason) // it needn't repeat the reason
 				clocktest.Pass(time.Minute)

@@ -36,7 +36,7 @@ func run(w *servicetest.World, line string, code int, want string) {
 	commands := func(c *console.Console) []*cobra.Command {
 		return append(opscli.Commands(c), approvals.Commands(c)...)
 	}
-	got, said := writtest.Run(w.T, commands, append(strings.Fields(line), "--url", w.Service.URL)...)
+	got, said := writtest.Run(w.T, commands, append(writtest.Words(line), "--url", w.Service.URL)...)
 	if got != code || !strings.Contains(said, want) {
 		w.T.Errorf("writ %s: got exit code %d and\n%s\nwant %d and %q", line, got, said, code, want)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func outputOf(w *servicetest.World, line string) string {
-	_, said := writtest.Run(w.T, commands, append(strings.Fields(line), "--url", w.Service.URL)...)
+	_, said := writtest.Run(w.T, commands, append(writtest.Words(line), "--url", w.Service.URL)...)
 	return said
 }
 

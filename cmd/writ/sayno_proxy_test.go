@@ -32,7 +32,7 @@ func TestSayingNoWarnsIfAProxyAnswers(t *testing.T) {
 		"void 6f1c9a0e":                         "may still run",
 		"void 6f1c9a0e6f1c9a0e6f1c9a0e6f1c9a0e": "undecided",
 	} {
-		code, said := writtest.Run(t, commands, append(strings.Fields(line), "--reason", "needed", "--url", proxy.URL)...)
+		code, said := writtest.Run(t, commands, append(writtest.Words(line), "--reason", "needed", "--url", proxy.URL)...)
 		if code == 0 || !strings.Contains(said, want) {
 			t.Errorf("writ %s: got exit code %d and\n%s\nwant %q", line, code, said, want)
 		}

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -39,7 +38,7 @@ func TestEveryCallOfANoIsUrgent(t *testing.T) {
 		"keep 105", "keep --qemu 105", "keep web-1 web-2", "decline web-1", "decline " + nonce, "requests withdraw " + nonce,
 		"void 6f1c9a0e", "void " + nonce, "standing void " + nonce, "freeze",
 	} {
-		_, said := writtest.Run(t, commands, append(strings.Fields(line), "--reason", "needed", "--url", service.URL)...)
+		_, said := writtest.Run(t, commands, append(writtest.Words(line), "--reason", "needed", "--url", service.URL)...)
 		if calls.Swap(0) == 0 {
 			t.Errorf("writ %s didn't call the service: %s", line, said)
 		}

@@ -106,6 +106,7 @@ func TestScript(t *testing.T) {
 	}
 	testscript.Run(t, testscript.Params{
 		Files:               findScripts(t, "script", scripts),
+		Condition:           scriptCondition,
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
@@ -119,6 +120,14 @@ func TestScript(t *testing.T) {
 			"jsonenv": scriptJSONEnv,
 		},
 	})
+}
+
+// scriptCondition adds [root] to the conditions of testscript.
+func scriptCondition(name string) (bool, error) {
+	if name != "root" {
+		return false, fmt.Errorf("unknown condition %q", name)
+	}
+	return os.Geteuid() == 0, nil
 }
 
 // requireTools fails if a tool is missing. At the quick level, scripts skip instead.
@@ -285,6 +294,7 @@ func runServiceScripts(t *testing.T, patterns ...string) {
 	must(t, requireTools("ssh-keygen", "tar", "curl"))
 	testscript.Run(t, testscript.Params{
 		Files:               findScripts(t, "service", patterns),
+		Condition:           scriptCondition,
 		Setup:               briefCommandsBy(t, os.Getenv(plainVariable)),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,

@@ -112,7 +112,7 @@ func awaitOutput(m *servicetest.World, line, text string, has bool) {
 // runDialogue runs a command at a terminal, and checks that it asks all questions.
 func runDialogue(m *servicetest.World, line string, questions ...question) string {
 	m.T.Helper()
-	screen, code := runAtTerminal(m.T, writCommand(m.T, strings.Fields(line)...), questions)
+	screen, code := runAtTerminal(m.T, writCommand(m.T, writtest.Words(line)...), questions)
 	if code != 0 || slices.ContainsFunc(questions, func(q question) bool { return len(q.answers) > 0 }) {
 		m.T.Fatalf("writ %s: exit code %d, and the open questions %q:\n%s", line, code, questions, screen)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/signedop/passkeytest"
+	"github.com/writ-pve/writ/internal/socketdir"
 )
 
 // The service has tokens, and a certificate that no client trusts.
@@ -31,7 +32,7 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "") //nolint:usetesting // the path of a socket must be short
+	dir, err := socketdir.Make()
 	must(err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := sitetest.New(t, dir)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -65,7 +66,7 @@ func TestClientRemoveAsksBeforeItRevivesAnOrder(t *testing.T) {
 	s := newLonelySite(t, "--empty-bin", "yes")
 	const add, remove = "gateway client add clicks --credential root@pam", "gateway client remove clicks"
 	wantRun(s, add, 0)
-	screen, code := runAtTerminal(t, writCommand(t, strings.Fields(remove)...), []question{reply("Remove the name anyway?", "n")})
+	screen, code := runAtTerminal(t, writCommand(t, writtest.Words(remove)...), []question{reply("Remove the name anyway?", "n")})
 	if code != 1 || !strings.Contains(screen, "apply again") {
 		t.Fatalf("got exit code %d and\n%s", code, screen)
 	}

@@ -35,6 +35,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/internal/slowtest"
+	"github.com/writ-pve/writ/internal/socketdir"
 )
 
 var (
@@ -159,7 +160,7 @@ func check(t *testing.T, h history, shrinks bool) result {
 // playApart plays a history in a process of its own. Commands read the environment, and Pebble's pools can't serve two bubbles.
 func playApart(t *testing.T, h history) (r result) {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // a socket's path must be short
+	dir, err := socketdir.Make()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/socketdir"
 )
 
 // RootPassword is the password of root@pam on a stock site. The file RootPasswordFile in its folder holds it.
@@ -24,7 +25,7 @@ const (
 // [World.AddServiceToken], and then [World.Load] and [World.Start]. how.Addr defaults to a free port.
 func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "writ") //nolint:usetesting // the path of a socket must be short
+	dir, err := socketdir.Make()
 	sitetest.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 

@@ -31,6 +31,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/socketdir"
 )
 
 // Person is the only person in the installation's policy.
@@ -95,7 +96,7 @@ type Site struct {
 func New(t T) *Site {
 	t.Helper()
 	s := &Site{t: t}
-	dir, err := os.MkdirTemp("", "writ") // the path of t.TempDir can be too long for a socket
+	dir, err := socketdir.Make()
 	s.check(err)
 	t.Cleanup(func() { s.check(os.RemoveAll(dir)) })
 	secret := rand.Text()

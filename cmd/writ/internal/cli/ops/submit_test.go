@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -47,7 +48,7 @@ func TestSubmitLeadsToTheAdvice(t *testing.T) {
 		if command == nil {
 			t.Fatalf("no command is suggested:\n%s", said)
 		}
-		wantAll(t, writ(w, console.ExitOK, strings.Fields(command[1])...), "Next: ")
+		wantAll(t, writ(w, console.ExitOK, writtest.Words(command[1])...), "Next: ")
 	})
 }
 

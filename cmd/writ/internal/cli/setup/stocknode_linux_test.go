@@ -230,7 +230,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	}
 	t.Setenv("WRIT_CONFIG", s.Path("writ.yaml"))
 	for _, line := range []string{"request 100 --reason retired", "approve web-1 --yes"} {
-		if code, said := writtest.Run(t, approvals.Commands, strings.Fields(line)...); code != 0 {
+		if code, said := writtest.Run(t, approvals.Commands, writtest.Words(line)...); code != 0 {
 			t.Errorf("writ %s: exit code %d:\n%s", line, code, said)
 		}
 	}

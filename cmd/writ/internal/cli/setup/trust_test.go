@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"html"
 	"io"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -100,7 +102,8 @@ func wantRefused(s *servicetest.World, after, node string) {
 	_, page := callService(s, http.MethodGet, "/", "text/html,*/*")
 	for where, said := range map[string]string{"the status line": status, "the browser": page, "writ status": statusText(s)} {
 		said = strings.Join(strings.Fields(said), " ")
-		if !strings.Contains(said, "certificate of "+node) || !strings.Contains(said, "writ trust --config "+s.Path("writ.yaml")) {
+		command := "writ trust --config " + files.ShellQuote(s.Path("writ.yaml"))
+		if !strings.Contains(said, "certificate of "+node) || !strings.Contains(html.UnescapeString(said), command) {
 			s.T.Fatalf("%s: %s lacks the node or the command: %s", after, where, said)
 		}
 	}
