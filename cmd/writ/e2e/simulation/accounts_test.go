@@ -156,6 +156,11 @@ func (w *world) alone(one *sent, o *order) {
 	if one.vmid == 0 || (w.shared && w.givenUp[one.opID]) {
 		return // people have settled it, which doesn't stop its request there
 	}
+	if w.twice[one.opID] > 1 {
+		// A proxy has repeated the call, which writ assumes that none does. The first delivery was checked. Once its task has ended, the
+		// next op may launch, even before the end of this op is on record.
+		return
+	}
 	for _, t := range w.running(one.vmid) {
 		other := w.byOp[t.Tag]
 		if other != nil && other != one && other.vmid == one.vmid && !w.sim.settled[t.Tag] && w.twice[t.Tag] == 1 {
