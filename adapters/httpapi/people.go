@@ -135,7 +135,7 @@ func stateOf(k gate.Key, now time.Time) string {
 		return err == nil && !now.Before(t)
 	}
 	switch {
-	case passed(k.RevokedAt):
+	case k.IsRevoked(now):
 		return KeyRevoked
 	case passed(k.NotAfter):
 		return KeyExpired

@@ -241,6 +241,9 @@ func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
 			t.Fatal("the policy was changed without consent")
 		}
 		wantRun(m, "people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
+		if k, _ := policyInFile(m).People["alice"].Key(phone.key.Key().Fingerprint); !k.IsAlwaysRevoked() {
+			t.Errorf("got %+v, want a key that stays revoked if the clock goes back", k)
+		}
 		phone.wantSession(http.StatusUnauthorized)
 		tablet.wantSession(http.StatusUnauthorized) // it used a link
 		ben.wantSession(http.StatusOK)
@@ -276,6 +279,9 @@ func TestPeopleRemoveLowersNoQuorum(t *testing.T) {
 
 		wantRun(m, "people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 person, but none")
 		wantRun(m, "people", 0, "revoked")
+		if k := policyInFile(m).People["alice"].Keys[0]; !k.IsAlwaysRevoked() {
+			t.Errorf("got %+v, want a key that stays revoked if the clock goes back", k)
+		}
 		if role := policyInFile(m).Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
 			t.Errorf("the role was loosened: %+v", role)
 		}

@@ -180,7 +180,14 @@ func (d *diff) key(name string, was Key, now Person) {
 	default:
 		d.say(apply, "%s is revoked from %s.", key, is.RevokedAt)
 	}
-	d.value(apply, "The first valid time of "+key, was.NotBefore, is.NotBefore)
+
+	switch {
+	case !is.IsAlwaysRevoked():
+		d.value(apply, "The first valid time of "+key, was.NotBefore, is.NotBefore)
+	case is.RevokedAt == was.RevokedAt && is.NotBefore != was.NotBefore:
+		d.say(apply, "%s stays revoked, even if the clock goes back.", key)
+	}
+
 	d.value(apply, "The expiry of "+key, was.NotAfter, is.NotAfter)
 	d.value(apply, "The format of "+key, was.Format, is.Format)
 	d.value(apply, "The list of web pages for "+key, strings.Join(was.Origins, ", "), strings.Join(is.Origins, ", "))

@@ -90,7 +90,7 @@ type Key struct {
 	NotBefore string `json:"not_before,omitempty" yaml:"not_before,omitempty"`
 	NotAfter  string `json:"not_after,omitempty" yaml:"not_after,omitempty"`
 	// RevokedAt is the time from which all signatures by the key are refused, including
-	// older ones.
+	// older ones. With NotBefore one second before the key's end, that holds at any time: see IsAlwaysRevoked.
 	RevokedAt string `json:"revoked_at,omitempty" yaml:"revoked_at,omitempty"`
 	Comment   string `json:"comment,omitempty" yaml:"comment,omitempty"`
 }

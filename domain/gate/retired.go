@@ -28,11 +28,12 @@ func (d PolicyDocument) asRecorded() string {
 }
 
 // HasEnded reports whether the key is revoked or has expired at a time.
-func (k Key) HasEnded(now time.Time) bool {
-	return slices.ContainsFunc([]string{k.RevokedAt, k.NotAfter}, func(end string) bool {
-		at, err := time.Parse(time.RFC3339, end)
-		return err == nil && !now.Before(at)
-	})
+func (k Key) HasEnded(now time.Time) bool { return k.IsRevoked(now) || hasPassed(k.NotAfter, now) }
+
+// EndsAt returns when the key expires or is revoked; zero if it has no end.
+func (k Key) EndsAt() time.Time {
+	end, _ := time.Parse(stampLayout, k.end())
+	return end
 }
 
 // hasLeft reports whether the person is only listed because a role needs the name. All of their keys then expire at the moment of

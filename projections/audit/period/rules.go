@@ -78,14 +78,10 @@ func (all keys) update(before gate.PolicyDocument, e gate.Loaded) {
 
 // usable returns the keys that are neither revoked nor expired. So a key that is brought back counts as added.
 func usable(doc gate.PolicyDocument, at time.Time) map[op.Signer]bool {
-	over := func(text string) bool {
-		end, err := time.Parse(time.RFC3339, text)
-		return err == nil && !at.Before(end)
-	}
 	all := make(map[op.Signer]bool)
 	for name, person := range doc.People {
 		for _, k := range person.Keys {
-			if !over(k.RevokedAt) && !over(k.NotAfter) {
+			if !k.HasEnded(at) {
 				all[op.Signer{Person: name, Key: k.Fingerprint()}] = true
 			}
 		}

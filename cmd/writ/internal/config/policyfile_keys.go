@@ -52,7 +52,7 @@ func WhyKeyDoesNotCount(now time.Time, k gate.Key) op.Obstacle {
 		return t
 	}
 	switch {
-	case k.RevokedAt != "" && !now.Before(at(k.RevokedAt)):
+	case k.IsRevoked(now):
 		return op.Because("is revoked since " + k.RevokedAt)
 	case k.NotAfter != "" && !now.Before(at(k.NotAfter)):
 		return op.Because("expired at " + k.NotAfter)

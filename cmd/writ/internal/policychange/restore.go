@@ -94,7 +94,7 @@ func (c *Change) retire(keys []gate.RetiredKey, now time.Time) (names []string) 
 		})
 		for i, k := range doc.People[name].Keys {
 			if left || (!k.HasEnded(now) && slices.Contains(keys, gate.RetiredKey{Tag: k.Tag()})) {
-				retirement{At: now, Left: left}.applyTo(c.Draft, name, i, k)
+				Retirement{At: now, Left: left}.Apply(c.Draft, name, i, k)
 				names = append(names, fmt.Sprintf("%s's key (%s)", name, gate.ShortFingerprint(k.Fingerprint())))
 			}
 		}

@@ -18,8 +18,8 @@ import (
 // A retirement that the service hasn't loaded yet is only in the file. If that file is later moved aside as a draft, the key would be
 // valid again. So a note lists such keys, and the file that takes the draft's place revokes them too.
 
-// A retirement is the end of one key.
-type retirement struct {
+// A Retirement is the end of one key.
+type Retirement struct {
 	At   time.Time `json:"at"`
 	Left bool      `json:"left,omitzero"` // its person was removed
 }
@@ -29,8 +29,8 @@ func retiredPath(policy string) string {
 }
 
 // readRetired returns the noted retirements by their keys' fingerprints.
-func readRetired(policy string) map[string]retirement {
-	all := make(map[string]retirement)
+func readRetired(policy string) map[string]Retirement {
+	all := make(map[string]Retirement)
 	if note, err := files.Read(retiredPath(policy), files.MaxYAMLBytes); err == nil {
 		_ = json.Unmarshal(note, &all) // a damaged note must not keep people from retiring a key
 	}
@@ -48,7 +48,7 @@ func (c *Change) noteRetired(now time.Time) error {
 		left := !after.HasPerson(name, now)
 		for _, k := range person.Keys {
 			if left || (!k.HasEnded(now) && !hasKey(after, name, k.Fingerprint(), now)) {
-				all[k.Fingerprint()] = retirement{At: now, Left: left}
+				all[k.Fingerprint()] = Retirement{At: now, Left: left}
 			}
 		}
 	}
@@ -83,20 +83,25 @@ func withRetirements(path, text string) (string, error) {
 			if !noted || isInForce || (broken == nil && hasKey(draft.Document, name, k.Fingerprint(), r.At)) {
 				continue
 			}
-			r.applyTo(d, name, i, k)
+			r.Apply(d, name, i, k)
 		}
 	}
 	return d.Text, d.Err
 }
 
-// applyTo revokes k, which is the person's key at index i, in the draft.
-func (r retirement) applyTo(d *yamledit.Draft, name string, i int, k gate.Key) {
-	end := r.At.UTC().Format(time.RFC3339)
-	d.Set(strconv.Quote(end), "people", name, "keys", i, "revoked_at")
-	if r.Left { // see gate.PolicyDocument.HasPerson
-		d.Set(strconv.Quote(end), "people", name, "keys", i, "not_after")
+// Apply revokes k, which is the person's key at index i, in the draft. A key that is already revoked keeps its date.
+func (r Retirement) Apply(d *yamledit.Draft, name string, i int, k gate.Key) {
+	set := func(field, value string) { d.Set(strconv.Quote(value), "people", name, "keys", i, field) }
+
+	if !k.IsRevoked(r.At) {
+		k.RevokedAt = r.At.UTC().Format(time.RFC3339)
+		set("revoked_at", k.RevokedAt)
 	}
-	if r.Left && k.NotBefore >= end {
-		d.Set("", "people", name, "keys", i, "not_before")
+	if r.Left { // so that every instance knows that the person has left: see gate.PolicyDocument.HasPerson
+		k.NotAfter = k.RevokedAt
+		set("not_after", k.NotAfter)
+	}
+	if k.NotBefore != k.LastSecond() { // so that the key stays revoked if the clock goes back: see gate.Key.IsAlwaysRevoked
+		set("not_before", k.LastSecond())
 	}
 }

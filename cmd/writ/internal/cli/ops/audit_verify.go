@@ -67,6 +67,8 @@ func (a *app) auditVerify(cmd *cobra.Command, f *auditVerifyFlags) error {
 		if err != nil {
 			return fmt.Errorf("policy: %w", err)
 		}
+		policy.Document = policy.Document.WithDatedRevocations()
+
 		// A serial that no policy on record has.
 		if o.Today, err = policy.Compile(math.MaxUint64); err != nil {
 			return err

@@ -3,12 +3,12 @@ package people
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
 )
 
@@ -24,11 +24,6 @@ func (k listedKey) String() string { return kindOfKey(k.Format) + " " + shortKey
 
 func (k listedKey) isValid(now time.Time) bool {
 	return !config.WhyKeyDoesNotCount(now, k.Key).Exists()
-}
-
-func (k listedKey) isRevoked(now time.Time) bool {
-	at, err := time.Parse(time.RFC3339, k.RevokedAt)
-	return err == nil && !now.Before(at)
 }
 
 func listKeys(p gate.Person) []listedKey {
@@ -56,7 +51,7 @@ func (p policyDraft) spellingOf(person string) string {
 func chooseKey(person string, keys []listedKey, args []string, now time.Time) (listedKey, error) {
 	fitting := slices.DeleteFunc(slices.Clone(keys), func(k listedKey) bool {
 		if len(args) == 0 {
-			return k.isRevoked(now)
+			return k.IsRevoked(now)
 		}
 		start := strings.TrimPrefix(strings.TrimSpace(args[0]), fingerprintPrefix)
 		return start == "" || !strings.HasPrefix(k.fingerprint, fingerprintPrefix+start)
@@ -69,7 +64,7 @@ func chooseKey(person string, keys []listedKey, args []string, now time.Time) (l
 	}
 	var commands []string
 	for _, k := range keys {
-		if !k.isRevoked(now) {
+		if !k.IsRevoked(now) {
 			commands = append(commands, fmt.Sprintf("\n  writ people revoke %s %s    # %s",
 				person, shortKey(k.fingerprint), kindOfKey(k.Format)))
 		}
@@ -78,12 +73,9 @@ func chooseKey(person string, keys []listedKey, args []string, now time.Time) (l
 		person, strings.Join(commands, ""))
 }
 
-// revoke revokes a key from now on, unless it is revoked already. The key stays listed, so that it can't be added again
-// by mistake.
+// revoke revokes a key. It stays listed, so that it can't be added again by mistake.
 func (p policyDraft) revoke(person string, k listedKey, now time.Time) {
-	if !k.isRevoked(now) {
-		p.Set(strconv.Quote(now.UTC().Format(time.RFC3339)), "people", person, "keys", k.index, "revoked_at")
-	}
+	policychange.Retirement{At: now}.Apply(p.Draft, person, k.index, k.Key)
 }
 
 // removePerson removes a person, and returns the roles that would be invalid without them. Those keep the name, because
@@ -99,14 +91,7 @@ func (p policyDraft) removePerson(person string, now time.Time) (kept []string) 
 		return nil
 	}
 	for _, k := range p.keysOf(person) {
-		p.revoke(person, k, now)
-	}
-	for _, k := range p.keysOf(person) { // so that every instance knows that the person has left: see gate.PolicyDocument.HasPerson
-		end := strconv.Quote(k.RevokedAt)
-		p.Set(end, "people", person, "keys", k.index, "not_after")
-		if k.NotBefore >= k.RevokedAt { // it must be before not_after
-			p.Set("", "people", person, "keys", k.index, "not_before")
-		}
+		policychange.Retirement{At: now, Left: true}.Apply(p.Draft, person, k.index, k.Key)
 	}
 	return kept
 }
