@@ -281,6 +281,11 @@ func TestForgedEvents(t *testing.T) {
 			r.serial = 9
 			r.story("forged", 120).done()
 		}, audit.PolicyMissing, "policy 9"},
+		"a claim that is dated before its policy": {func(r *record) {
+			r.policy("100-149")
+			r.now = r.now.Add(-time.Hour)
+			r.story("early", 120).done()
+		}, audit.PolicyMissing, "or the clock was wrong"},
 		"a claim by a policy that was replaced long before": {func(r *record) {
 			r.policy("100-149")
 			r.now = r.now.Add(time.Hour)

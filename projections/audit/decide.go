@@ -22,6 +22,10 @@ const (
 	lookDelay  = 30 * time.Second
 )
 
+// backdated ends a finding about dates that go backwards. The record can't show which of the two is wrong. It stays a finding, because
+// backdating a removal shortens its guest's wait in the recycle bin.
+const backdated = ": it was backdated, or the clock was wrong at one of those times"
+
 // Why decisions can't be repeated. Programs read these texts: they are members of the report.
 const (
 	notRerunPolicy    = "the record of the policy that decided is unreadable, or that policy was replaced many times before"
@@ -119,7 +123,7 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 	switch newest := w.snapshot.policy; {
 	case p == newest && at.Before(p.at.Add(-lookDelay)):
 		expected := fmt.Sprintf("a decision not before its policy %d, of %s", serial, stamp(p.at))
-		w.find(PolicyMissing, ev, opID, expected, "one dated "+stamp(at))
+		w.find(PolicyMissing, ev, opID, expected, "one dated "+stamp(at)+backdated)
 	case !w.snapshot.inForce(p, at):
 		w.find(PolicySuperseded, ev, opID,
 			fmt.Sprintf("a decision by policy %d of %s, the newest on record before it", newest.serial, stamp(newest.at)),

@@ -130,7 +130,7 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 	case loaded.Serial != p.serial:
 		bad(fmt.Sprintf("serial %d, one more than its revision", p.serial), fmt.Sprintf("serial %d", loaded.Serial))
 	case p.before != nil && loaded.At.Before(p.before.at):
-		bad("a time not before that of the previous policy, "+stamp(p.before.at), stamp(loaded.At))
+		bad("a time not before that of the previous policy, "+stamp(p.before.at), stamp(loaded.At)+backdated)
 	default:
 		var err error
 		if p.policy, err = gate.Compile(loaded.Policy, p.serial); err != nil {
