@@ -125,6 +125,8 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 	for {
 		select {
 		case <-ctx.Done():
+			// Only here do people stop a running service. Stop also runs after a failed start, or a failed part.
+			s.Engine.AcceptClock(context.WithoutCancel(ctx))
 			return nil
 		case err := <-s.Failed:
 			return err

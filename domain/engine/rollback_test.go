@@ -411,7 +411,7 @@ func TestClockSetBackSuspendsLaunching(t *testing.T) {
 		pass(5 * time.Second)
 		got := w.runToEnd(signed(t, another("rival")))
 		w.wantOutcome(got, job.Unavailable)
-		if !strings.Contains(got.Detail, "set the clock right") {
+		if !strings.Contains(got.Detail, "check the clock") {
 			t.Errorf("detail: got %q", got.Detail)
 		}
 		clock.set(0)
@@ -436,7 +436,7 @@ func TestRestartComparesClockWithEnginesEvents(t *testing.T) {
 		clock := new(roundClock)
 		clock.set(-time.Hour)
 		w.start(witnessedBy(f), func(c *engine.Config) { c.Clock = clock })
-		if got := w.runToEnd(signed(t, another("rival"))); !strings.Contains(got.Detail, "set the clock right") {
+		if got := w.runToEnd(signed(t, another("rival"))); !strings.Contains(got.Detail, "check the clock") {
 			t.Errorf("an hour behind: got %s (%s)", got.Outcome, got.Detail)
 		}
 		clock.set(0)

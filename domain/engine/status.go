@@ -63,6 +63,9 @@ func (e *Engine) CheckClock(ctx context.Context) error {
 	return e.Suspended()
 }
 
+// AcceptClock is [leader.Detector.AcceptClock]. Call it before Stop.
+func (e *Engine) AcceptClock(ctx context.Context) { e.detector.AcceptClock(ctx) }
+
 // MaxClockSkew returns how far apart the clocks of two leaders can be. Each may differ from the host's by the tolerated skew.
 func (e *Engine) MaxClockSkew() time.Duration { return 2 * e.cfg.RollbackDetection.WithDefaults().Skew }
 

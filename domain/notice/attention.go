@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -35,7 +36,12 @@ func OfAttention(o attention.Occurrence) Notice {
 // OfSuspension returns the notice that writ launches no ops. Its id changes daily, so it is repeated each day.
 func OfSuspension(why error, now time.Time) Notice {
 	halted := attention.Entry{Kind: attention.Halted, Text: "writ has stopped running operations", Remedy: Plain(why.Error())}
-	return OfAttention(attention.Occurrence{Entry: halted, Key: why.Error() + now.UTC().Format(time.DateOnly), Since: now})
+
+	cause := why.Error()
+	if temporary, ok := errors.AsType[*leader.TemporaryError](why); ok {
+		cause = fmt.Sprint("cause ", temporary.Cause(), " ") // its text changes with each check
+	}
+	return OfAttention(attention.Occurrence{Entry: halted, Key: cause + now.UTC().Format(time.DateOnly), Since: now})
 }
 
 // allClear returns the notice that an alarm is over. lastText is what the alarm said, or empty if that is unknown.

@@ -34,7 +34,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 	since := e.cfg.Clock.Now()
 	for first := true; ; first = false {
 		// Regularly, so that a takeover has little left to read.
-		if now := e.cfg.Clock.Now().Round(0); !now.Before(compared.Add(e.cfg.Detector.cfg.Every)) {
+		if now := e.cfg.Clock.Now().Round(0); now.Sub(compared).Abs() >= e.cfg.Detector.cfg.Every {
 			compared = now
 			if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil && e.stopping.Err() == nil {
 				e.cfg.Log.Warn("the ledger could not be compared with its high-water mark, trying again", "err", err)
@@ -145,9 +145,10 @@ func (e *Elector) sendHeartbeat(ctx context.Context, t *Term, leaving bool) erro
 	ctx, cancel := context.WithTimeout(ctx, e.heartbeatTimeout())
 	defer cancel()
 
+	// By the clock, even if that is behind the newest event. The later time would halt the other instances again after their restarts.
 	who := e.cfg.Identity
 	return appendHeartbeat(ctx, e.cfg.Store, op.Alive{
-		Agent: who.Site.Agent, Instance: who.Instance, Epoch: t.Epoch(), At: e.cfg.Detector.Now().UTC(), Leaving: leaving,
+		Agent: who.Site.Agent, Instance: who.Instance, Epoch: t.Epoch(), At: e.cfg.Clock.Now().UTC(), Leaving: leaving,
 	})
 }
 

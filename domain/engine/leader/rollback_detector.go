@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -32,6 +31,8 @@ type Detector struct {
 
 	mu       sync.Mutex // guards what follows
 	earliest time.Time  // of the newest event: Now returns nothing earlier
+	agreed   time.Time  // what earliest was when the host last agreed with the clock
+	accepted bool       // people have accepted a clock that is before earliest
 	newest   Mark       // of the newest event that this process knows
 	saved    Mark       // the newest one in the MarkStore
 	tried    Mark       // the last one that was to be saved
@@ -70,9 +71,9 @@ func (d *Detector) noteAppend(p eventstore.Position, id eventstore.EventID) {
 	defer d.mu.Unlock()
 
 	if p > d.newest.Position || d.newest.Ledger == "" {
-		d.newest = Mark{Ledger: d.cfg.Store.LedgerID(), Position: p, Event: id, At: now.UTC()}
+		d.newest = Mark{Ledger: d.cfg.Store.LedgerID(), Position: p, Event: id}
 	}
-	if now.After(d.earliest) {
+	if now.After(d.earliest) && !d.cfg.Suspension.Any(ClockSkew) {
 		d.earliest = now
 	}
 }
@@ -125,61 +126,4 @@ type Announcement struct {
 	Nonce op.Nonce
 	// Position orders announcements, which their times don't do reliably.
 	Position eventstore.Position
-}
-
-// clockSlack is how far the clock may be behind the newest event. Time synchronization makes small
-// corrections.
-const clockSlack = 2 * time.Second
-
-// Now returns the time, but never one earlier than the newest event. A clock that was set back must not make
-// an expired writ valid again.
-func (d *Detector) Now() time.Time {
-	now := d.cfg.Clock.Now()
-	d.mu.Lock()
-	earliest := d.earliest
-	d.mu.Unlock()
-
-	suspended := d.cfg.Suspension.Any(ClockBehind)
-	if now.Round(0).Before(earliest) {
-		// Newer events may have been recorded since the clock was read, so read it again.
-		now = d.cfg.Clock.Now()
-	}
-
-	back := earliest.Sub(now.Round(0)) // without the monotonic clock, which begins with the process
-	switch {
-	case back > clockSlack:
-		d.cfg.Suspension.Suspend(ClockBehind, fmt.Errorf("the clock says %s, but the newest event is of %s: set the clock right",
-			now.UTC().Format(time.RFC3339), earliest.UTC().Format(time.RFC3339)))
-	case suspended:
-		d.cfg.Suspension.resume(ClockBehind)
-	}
-
-	if back > 0 {
-		return earliest
-	}
-	return now
-}
-
-// CheckClock compares the clock with the host's. It fails if the host doesn't answer.
-func (d *Detector) CheckClock(ctx context.Context) error {
-	if d.cfg.HostTime == nil {
-		return nil
-	}
-
-	before := d.cfg.Clock.Now()
-	hosts, err := d.cfg.HostTime(ctx)
-	if err != nil {
-		return err
-	}
-	after := d.cfg.Clock.Now()
-
-	// The host read its clock somewhere in between.
-	switch off := max(hosts.Sub(after.Round(0)), before.Round(0).Sub(hosts)); {
-	case off > d.cfg.Skew:
-		d.cfg.Suspension.Suspend(ClockSkew, fmt.Errorf("the clock says %s, the host's %s; %s are allowed: set both by the same time server",
-			after.UTC().Format(time.RFC3339), hosts.UTC().Format(time.RFC3339), d.cfg.Skew))
-	default:
-		d.cfg.Suspension.resume(ClockSkew)
-	}
-	return nil
 }

@@ -25,8 +25,9 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 	var due time.Time
 	began := d.cfg.Clock.Now()
 	for first := true; ; {
-		// By the wall clock, so that a machine that has slept checks at once.
-		if now := d.cfg.Clock.Now().Round(0); !now.Before(due) {
+		// By the wall clock, so that a machine that has slept checks at once. So does one whose clock has gone back.
+		now := d.cfg.Clock.Now().Round(0)
+		if !now.Before(due) || due.Sub(now) > max(d.cfg.Every, hostRetry) {
 			due = now.Add(d.cfg.Every)
 			err := d.checkHostOnce(ctx)
 			if err != nil && ctx.Err() != nil {

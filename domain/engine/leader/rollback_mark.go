@@ -25,7 +25,7 @@ type Mark struct {
 	Ledger   eventstore.LedgerID
 	Position eventstore.Position
 	Event    eventstore.EventID
-	At       time.Time // by this machine's clock
+	At       time.Time // the latest trusted time: the next start launches nothing while its clock is before it
 }
 
 // compareTimeout bounds reading from the mark to the ledger's end.
@@ -80,6 +80,9 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	if found.at.After(d.earliest) {
 		d.earliest = found.at
 	}
+	if seen.At.After(d.agreed) {
+		d.agreed = seen.At
+	}
 	return nil
 }
 
@@ -106,7 +109,7 @@ func (o *oldLedgerError) Error() string {
 
 type ledgerEnd struct {
 	mark Mark
-	at   time.Time // the latest of the engine's events from the marked one on
+	at   time.Time // the latest of the mark's, and of the engine's events after it
 }
 
 // engineStreams have the times that the clock is compared with. Other streams are also written while the engine has stopped for
@@ -124,7 +127,7 @@ func (x *ledgerEnd) include(rec eventstore.Recorded) {
 // readFromMark looks for the marked event, and reads the few events after it.
 func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (ledgerEnd, error) {
 	ledger := d.cfg.Store.LedgerID()
-	found := ledgerEnd{mark: seen}
+	found := ledgerEnd{mark: seen, at: seen.At}
 	var after eventstore.Cursor
 
 	if marked {
@@ -142,7 +145,6 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 			case rec.Position != seen.Position || rec.ID != seen.Event:
 				return found, missingEventError(seen)
 			}
-			found.include(rec)
 			after = eventstore.After(seen.Position)
 		}
 	}
@@ -174,6 +176,10 @@ func missingEventError(seen Mark) error {
 func (d *Detector) SaveMark() {
 	d.mu.Lock()
 	m := d.newest
+	m.At = d.earliest.UTC()
+	if d.accepted {
+		m.At = d.cfg.Clock.Now().UTC()
+	}
 	saved := d.saved
 	tried := d.tried
 	compared := d.compared
@@ -183,7 +189,7 @@ func (d *Detector) SaveMark() {
 	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
 	// checked after the mark was read, so that none of that time is missed.
 	mayBeOldCopy := !compared || d.cfg.Suspension.MayBeOldCopy()
-	upToDate := m.Position == saved.Position && saved.Ledger != ""
+	upToDate := m.Position == saved.Position && m.At.Equal(saved.At) && saved.Ledger != ""
 	nothingToSave := m.Ledger == "" || upToDate
 	if d.cfg.HighWater == nil || mayBeOldCopy || nothingToSave {
 		return

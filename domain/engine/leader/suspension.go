@@ -99,14 +99,20 @@ func (s *Suspension) Suspended() error {
 		case c.needsRestart():
 			return err
 		default:
-			return &TemporaryError{err}
+			return &TemporaryError{why: err, cause: c}
 		}
 	}
 	return nil
 }
 
 // A TemporaryError is a reason that needs no restart.
-type TemporaryError struct{ why error }
+type TemporaryError struct {
+	why   error
+	cause Cause
+}
+
+// Cause stays the same while the suspension lasts, unlike the text, which may name the time.
+func (e *TemporaryError) Cause() Cause { return e.cause }
 
 func (e *TemporaryError) Error() string { return e.why.Error() }
 

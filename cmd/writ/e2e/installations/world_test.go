@@ -30,6 +30,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
@@ -151,7 +152,7 @@ func (w *world) execute(person, command string, args ...string) answer {
 	w.T.Setenv(config.PathVariable, w.at.Path("writ.yaml"))
 	w.T.Setenv("SUDO_USER", person)
 	var out, errs bytes.Buffer
-	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now}
+	c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: clock.System{}.Now}
 	root := &cobra.Command{Use: "writ", SilenceErrors: true, SilenceUsage: true}
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "")
 	root.AddCommand(slices.Concat(
