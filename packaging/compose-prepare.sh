@@ -65,6 +65,17 @@ elif [ -z "$found" ] && [ ! -d $from ]; then
   mv $from.new $from
 fi
 
+# RENEW=yes replaces the generated certificates, and keeps the password. After an interruption, run it again.
+if [ "${RENEW:-no}" = yes ]; then
+  if [ $kind = manual ]; then fail 'This stack was set up by hand, so renew its certificates by hand: see docs/containers.md.'; fi
+  rm -rf $from.new
+  DAYS=3650 sh clone/docs/examples/compose-secrets.sh $from.new >/dev/null
+  sync $from.new/*
+  mv -f $from.new/ca.crt $from.new/eventstore.crt $from.new/eventstore.key $from
+  rm -rf $from.new
+  echo 'Renewed the certificates.'
+fi
+
 # advice prints what to do about a missing secret. It never suggests removing a volume that may hold real data.
 advice() {
   if [ $kind = simulated ]; then

@@ -2,6 +2,7 @@ package esdb
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +12,14 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/writ-pve/writ/internal/certchain"
 )
 
 // schemes maps each scheme of a connection string to the scheme that the parser knows.
@@ -39,7 +43,8 @@ type target struct {
 	seeds     []string // host:port of the nodes to ask for the leader
 	discover  bool     // seeds holds one DNS name for all nodes
 	transport credentials.TransportCredentials
-	login     *login // nil without credentials
+	login     *login                           // nil without credentials
+	expiring  atomic.Pointer[x509.Certificate] // see Store.Certificate
 
 	callTimeout, gossipTimeout          time.Duration
 	keepAliveInterval, keepAliveTimeout time.Duration
@@ -168,7 +173,7 @@ func parseBare(s string) (*target, error) {
 	if err := t.nodes(c); err != nil {
 		return nil, err
 	}
-	t.transport, err = transport(c)
+	t.transport, err = t.transportFor(c)
 	return t, err
 }
 
@@ -227,17 +232,24 @@ func (t *target) nodes(c *esdb.Configuration) error {
 	return nil
 }
 
-func transport(c *esdb.Configuration) (credentials.TransportCredentials, error) {
+func (t *target) transportFor(c *esdb.Configuration) (credentials.TransportCredentials, error) {
 	if c.DisableTLS {
 		return insecure.NewCredentials(), nil
 	}
+
 	conf := &tls.Config{RootCAs: c.RootCAs, MinVersion: tls.VersionTLS12}
+	var own []*x509.Certificate
 	if c.UserCertFile != "" {
 		cert, err := tls.LoadX509KeyPair(c.UserCertFile, c.UserKeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("userCertFile, userKeyFile: %s", err)
 		}
-		conf.Certificates = []tls.Certificate{cert}
+		conf.Certificates, own = []tls.Certificate{cert}, certchain.Of(cert)
+	}
+
+	conf.VerifyConnection = func(state tls.ConnectionState) error {
+		t.noteCertificate(state, own)
+		return nil
 	}
 	return credentials.NewTLS(conf), nil
 }

@@ -16,6 +16,7 @@ import (
 type Store struct {
 	client            *client  // for short calls
 	subscriptionConns connPool // for subscriptions and ReadAll
+	target            *target
 	id                identity
 	log               *slog.Logger
 }
@@ -28,7 +29,7 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		return nil, err
 	}
 
-	s := &Store{client: newClient(t, o.Logger)}
+	s := &Store{client: newClient(t, o.Logger), target: t}
 	s.log = s.client.log
 	c := s.client
 	s.subscriptionConns.dial = func() *client {

@@ -43,13 +43,14 @@ type PolicyRole struct {
 
 // A PolicyKey is an enrolled key.
 type PolicyKey struct {
-	Person      string   `json:"person"`
-	Fingerprint string   `json:"fingerprint" example:"SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA"`
-	Format      string   `json:"format" enum:"ssh,raw,webauthn" doc:"The signature format. webauthn means that the key is a passkey."`
-	Key         string   `json:"key" doc:"The public key, as type and base64."`
-	Counts      bool     `json:"counts" doc:"The key is valid now: its validity has begun, and it is neither revoked nor expired."`
-	Origins     []string `json:"origins,omitempty" nullable:"false" doc:"Passkeys only: the origins for which the key is valid."`
-	Credential  string   `json:"credential,omitempty" doc:"Passkeys only: the credential id in base64url, taken from credential: in the key's comment. Omitted if the comment has none."`
+	Person      string    `json:"person"`
+	Fingerprint string    `json:"fingerprint" example:"SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA"`
+	Format      string    `json:"format" enum:"ssh,raw,webauthn" doc:"The signature format. webauthn means that the key is a passkey."`
+	Key         string    `json:"key" doc:"The public key, as type and base64."`
+	Counts      bool      `json:"counts" doc:"The key is valid now: its validity has begun, and it is neither revoked nor expired."`
+	EndsAt      time.Time `json:"ends_at,omitzero" doc:"When the key expires or is revoked. Omitted if it has no end."`
+	Origins     []string  `json:"origins,omitempty" nullable:"false" doc:"Passkeys only: the origins for which the key is valid."`
+	Credential  string    `json:"credential,omitempty" doc:"Passkeys only: the credential id in base64url, taken from credential: in the key's comment. Omitted if the comment has none."`
 }
 
 // idMark precedes a passkey's credential id in the key's comment.
@@ -146,5 +147,6 @@ func viewKey(k gate.Key, now time.Time) (PolicyKey, bool) {
 		v.Origins = k.Origins
 	}
 	v.Credential, v.Counts = signin.CredentialOf(k), stateOf(k, now) == KeyValid
+	v.EndsAt = k.EndsAt()
 	return v, true
 }

@@ -15,7 +15,7 @@ type Certificate struct {
 
 var descExpiry = desc("writ_certificate_remaining_seconds",
 	"Time until a certificate expires; negative afterwards. "+
-		"certificate: api, gateway, events, node NAME, host, or notify NAME.", "certificate")
+		"certificate: api, gateway, events, database, node NAME, host, or notify NAME.", "certificate")
 
 // certificates collects the time until certificates expire.
 type certificates struct {

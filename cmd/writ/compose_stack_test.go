@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/internal/porttest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // prepare runs the script of the service prepare, with the stage's folder as the clone.
@@ -173,6 +174,27 @@ func TestComposeNamesLostVolume(t *testing.T) {
 			must(t, os.Remove(configFile))
 			wantAdvice(c.withoutConfig)
 		})
+	}
+}
+
+func TestComposeRenewsCertificatesAndKeepsPassword(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	writtest.OtherPrograms(t)
+	s := newClone(t)
+	password := s.mustPrepare("guided", "SIMULATOR=no")
+	oldAuthority := read(t, s.path("volumes/writ-secrets/ca.crt"))
+
+	if s.mustPrepare("guided", "RENEW=yes") != password {
+		t.Error("the database's password has changed")
+	}
+
+	authority, roots := read(t, s.path("volumes/writ-secrets/ca.crt")), x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(authority))
+	pair, err := tls.LoadX509KeyPair(s.path("volumes/eventstore-secrets/node.crt"), s.path("volumes/eventstore-secrets/node.key"))
+	must(t, err)
+	if _, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: "eventstore"}); err != nil || authority == oldAuthority {
+		t.Errorf("got %v, want a certificate from a new authority that writ trusts", err)
 	}
 }
 

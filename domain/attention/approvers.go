@@ -79,6 +79,35 @@ func OfApprovers(policy *gate.Policy, pages Pages, anyRemoved bool, now time.Tim
 	return all
 }
 
+// OfEndingKeys lists the approvers whose last key ends within 30 days. That leaves time for the removals that they approve meanwhile.
+// Once the key has ended, [OfApprovers] says if a role lacks people.
+func OfEndingKeys(doc gate.PolicyDocument, now time.Time) (all []Entry) {
+	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
+		holds := func(r gate.Role) bool { return slices.Contains(r.Holders, name) }
+		isApprover := slices.ContainsFunc(slices.Collect(maps.Values(doc.Roles)), holds)
+
+		if end := lastEnd(doc.People[name].Keys, now); isApprover && !end.IsZero() && end.Sub(now) <= orderNotice {
+			all = append(all, expiry(KeyEnds, "The key of "+name, end, now,
+				"Its approvals don't count for a destroy that is due after that. Add a new key: sudo writ people add-key "+name+" FILE"))
+		}
+	}
+	return all
+}
+
+// lastEnd returns when the last of a person's keys ends. It is zero if one has no end, or all have ended.
+func lastEnd(keys []gate.Key, now time.Time) (last time.Time) {
+	for _, k := range keys {
+		switch end := k.EndsAt(); {
+		case k.HasEnded(now):
+		case end.IsZero():
+			return time.Time{}
+		case end.After(last):
+			last = end
+		}
+	}
+	return last
+}
+
 // inviteRemedy is the remedy for a person whose requests too few others can approve.
 func inviteRemedy(requester string) string {
 	return "Invite a colleague with sudo writ invite NAME, or work alone: sudo writ invite " + requester + " --second-person no"

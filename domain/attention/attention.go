@@ -42,6 +42,7 @@ const (
 	Storage     Kind = "storage"     // is nearly full, and holds guests that wait
 	OrderEnds   Kind = "order-ends"  // a standing order
 	Tool        Kind = "tool"        // can't remove guests, has lost calls, or the policy rejects its standing order
+	KeyEnds     Kind = "key-ends"    // an approver's last key expires
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 	Building    Kind = "building"    // a view is being built
 )
@@ -50,7 +51,7 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Damaged, Bypassed, Certificate, Approvers, Policy, Notices,
-		Background, Frozen, Tool, Token, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds, Rehearsal, Standby,
+		Background, Frozen, Tool, Token, KeyEnds, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds, Rehearsal, Standby,
 	}
 }
 
@@ -60,7 +61,7 @@ var problems = map[Kind]string{
 	NotReady: "the service's readiness", Access: "writ's access to Proxmox VE", Outcome: "an operation's outcome",
 	Certificate: "a certificate", Approvers: "approvers", Policy: "the policy file", Notices: "notices", Background: "background work",
 	Token: "a token", Storage: "a full storage", Protected: "a protected guest", Unknown: "a check", OrderEnds: "a standing order",
-	Tool: "a tool", Leftover: "a disk that was left behind", Overdue: "an overdue order",
+	Tool: "a tool", Leftover: "a disk that was left behind", Overdue: "an overdue order", KeyEnds: "an approver's key",
 }
 
 // Problem names what entries of a kind are about, such as "the problem with the ledger".

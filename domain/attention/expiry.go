@@ -25,6 +25,16 @@ func OfOwnCertificate(file string, from, until, now time.Time) []Entry {
 		"Renew it, and find out why automatic renewal failed. The service loads the new files automatically")}
 }
 
+// OfDatabaseCertificate lists a certificate for the ledger's database that should have been renewed. subject says which one of the
+// chain it is.
+func OfDatabaseCertificate(subject string, from, until, now time.Time) []Entry {
+	if !ExpiresSoon(from, until, now) {
+		return nil
+	}
+	return []Entry{expiry(Certificate, fmt.Sprintf("The certificate %q for the ledger's database", subject), until, now,
+		"After that, writ can't connect, so it can't keep guests or send notices. Renew the certificate, and restart the database")}
+}
+
 // OfNodeCertificate is the entry of a node's certificate that should have been renewed.
 func OfNodeCertificate(url string, until, now time.Time) Entry {
 	return expiry(Certificate, "The certificate of Proxmox VE at "+url, until, now,
@@ -38,7 +48,7 @@ func OfCallerToken(name string, created, expires, now time.Time) []Entry {
 		return nil
 	}
 	return []Entry{expiry(Token, "The token of "+name, expires, now,
-		fmt.Sprintf("Run sudo writ token revoke %s. If it is still needed, make a new one with writ token create", name))}
+		fmt.Sprintf("If it is still needed, run sudo writ token create %s --replace --expires 90d. Otherwise revoke it", name))}
 }
 
 // OfHostToken is the entry of the service's API token, once that is due for renewal.

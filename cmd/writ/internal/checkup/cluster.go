@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/internal/certchain"
 )
 
 // Quorum checks what the node at host.proxmox.url says about the quorum.
@@ -50,15 +51,16 @@ func (c *Checkup) Certificates(endpoints []inventory.EndpointCheck) {
 		}
 
 		how := "trusted by " + string(basis)
-		until := console.Time(cert.NotAfter)
+		first := certchain.FirstToExpire(cert.Chain)
+		until := console.Time(first.NotAfter)
 		switch {
 		case basis == hosttrust.ByPin && !follows:
 			// A pinned certificate doesn't expire, but its renewal changes the fingerprint.
 			c.ok("certificate", "%s: %s, until it is renewed (%s)", s.URL, how, until)
-		case attention.ExpiresSoon(cert.Chain[0].NotBefore, cert.NotAfter, c.Now()):
+		case attention.ExpiresSoon(first.NotBefore, first.NotAfter, c.Now()):
 			c.add(Warn, "certificate", "pvenode cert, or pvecm updatecerts on the node",
 				"%s: %s, expires on %s", s.URL, how, until)
-			c.list(attention.OfNodeCertificate(s.URL, cert.NotAfter, c.Now()))
+			c.list(attention.OfNodeCertificate(s.URL, first.NotAfter, c.Now()))
 		default:
 			c.ok("certificate", "%s: %s, until %s", s.URL, how, until)
 		}

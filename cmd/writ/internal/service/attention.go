@@ -61,6 +61,7 @@ func (l look) sources() []attention.Source {
 		{About: "the guests that a restore has found", Read: l.restore, NeedsHost: true},
 		{About: "the policy", Read: l.policy},
 		{About: "the service's certificates", Read: l.ownCertificates},
+		{About: "the database's certificate", Read: l.databaseCertificate},
 		{About: "the nodes' certificates", Read: l.untrustedNodes},
 		{About: "the callers' tokens", Read: l.callerTokens},
 		{About: "the token for Proxmox VE", Read: l.hostToken},

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/certchain"
 )
 
 // A look reads the facts for the rules of package attention, once.
@@ -174,7 +175,8 @@ func (l look) policy(ctx context.Context) ([]attention.Entry, error) {
 	serve := l.service.opts.Config.Serve
 	pages := attention.Pages{Own: serve.LinkedPage(), Others: serve.AllowOrigins, OfKey: l.passkeyOrigins}
 	approvers := attention.OfApprovers(policy, pages, l.service.pastPolicies.AnyRemoved(), l.now)
-	return append(attention.OfPolicyFile(l.policyFile(ctx), policy, leads), approvers...), nil
+	endingKeys := attention.OfEndingKeys(policy.Document(), l.now)
+	return slices.Concat(attention.OfPolicyFile(l.policyFile(ctx), policy, leads), approvers, endingKeys), nil
 }
 
 func (l look) policyFile(ctx context.Context) attention.PolicyFile {
@@ -198,14 +200,23 @@ func (l look) ownCertificates(context.Context) (all []attention.Entry, err error
 			continue
 		}
 		seen[pair.CertFile] = true
-		cert, unreadable := files.ReadKeyPair(pair.CertFile, pair.KeyFile)
+		loaded, unreadable := files.ReadKeyPair(pair.CertFile, pair.KeyFile)
 		if unreadable != nil {
 			err = unreadable
 			continue
 		}
-		all = append(all, attention.OfOwnCertificate(pair.CertFile, cert.Leaf.NotBefore, cert.Leaf.NotAfter, l.now)...)
+		cert := certchain.FirstToExpire(certchain.Of(loaded))
+		all = append(all, attention.OfOwnCertificate(pair.CertFile, cert.NotBefore, cert.NotAfter, l.now)...)
 	}
 	return all, err
+}
+
+func (l look) databaseCertificate(context.Context) ([]attention.Entry, error) {
+	cert := l.service.Store.Certificate()
+	if cert == nil {
+		return nil, nil
+	}
+	return attention.OfDatabaseCertificate(cert.Subject.String(), cert.NotBefore, cert.NotAfter, l.now), nil
 }
 
 func (l look) untrustedNodes(context.Context) (all []attention.Entry, _ error) {

@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -124,8 +125,32 @@ func TestExpiringCertificateNeedsAttention(t *testing.T) {
 		got, err := look{service: &Service{opts: Options{Config: c}}, now: time.Now()}.ownCertificates(t.Context())
 		sitetest.NoError(t, err)
 		wantEntries(t, got, want...)
+
+		// The same certificate ends a chain whose first one lasts longer.
+		template.NotAfter = time.Now().AddDate(1, 0, 0)
+		lasting, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+		sitetest.NoError(t, err)
+		chain := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lasting}), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+		c = &config.Config{TLS: config.TLS{CertFile: writtest.File(t, "chain.pem", string(chain)), KeyFile: c.TLS.KeyFile}}
+		got, err = look{service: &Service{opts: Options{Config: c}}, now: time.Now()}.ownCertificates(t.Context())
+		sitetest.NoError(t, err)
+		wantEntries(t, got, want...)
+
+		cert, err := x509.ParseCertificate(der)
+		sitetest.NoError(t, err)
+		got, err = look{service: &Service{Store: &ledger.Ledger{Store: databaseWith{cert: cert}}}, now: time.Now()}.databaseCertificate(t.Context())
+		sitetest.NoError(t, err)
+		wantEntries(t, got, want...)
 	}
 }
+
+type databaseWith struct {
+	eventstore.Store
+
+	cert *x509.Certificate
+}
+
+func (d databaseWith) Certificate() *x509.Certificate { return d.cert }
 
 func answerOf(t *testing.T, s *Service, method, path, body string) string {
 	t.Helper()

@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/certchain"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -43,14 +44,14 @@ func (m metricSources) bin(ctx context.Context) ([]request.Recycled, error) {
 	return guests, err
 }
 
-// certificates returns the service's own certificates as their files hold them now, and those that the nodes have last shown.
+// certificates returns the service's own certificates as their files hold them now, and those that others have last shown.
 func (m metricSources) certificates() (all []metrics.Certificate) {
 	add := func(name, certFile, keyFile string) {
 		if certFile == "" {
 			return
 		}
 		if cert, err := files.ReadKeyPair(certFile, keyFile); err == nil {
-			all = append(all, metrics.Certificate{Name: name, NotAfter: cert.Leaf.NotAfter})
+			all = append(all, metrics.Certificate{Name: name, NotAfter: certchain.FirstToExpire(certchain.Of(cert)).NotAfter})
 		}
 	}
 	c := m.service.opts.Config
@@ -59,6 +60,9 @@ func (m metricSources) certificates() (all []metrics.Certificate) {
 	add("events", c.Serve.EventsTLS.CertFile, c.Serve.EventsTLS.KeyFile)
 	for _, to := range c.Notify {
 		add("notify "+to.Name, to.CertFile, to.KeyFile)
+	}
+	if cert := m.service.Store.Certificate(); cert != nil {
+		all = append(all, metrics.Certificate{Name: "database", NotAfter: cert.NotAfter})
 	}
 	return append(all, m.service.nodeCertificates.list()...)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 )
 
 // scrape returns the service's metrics by name and labels.
@@ -52,7 +53,7 @@ func TestCertificatesOfServiceAndNodesAreMeasured(t *testing.T) {
 	}
 	own.Serve.ProxmoxTLS, own.Serve.EventsTLS = pair, pair
 	var names []string
-	for _, cert := range (metricSources{&Service{opts: Options{Config: own}}}).certificates() {
+	for _, cert := range (metricSources{&Service{Store: &ledger.Ledger{}, opts: Options{Config: own}}}).certificates() {
 		names = append(names, cert.Name)
 		if left := time.Until(cert.NotAfter); left <= 0 || left > time.Hour {
 			t.Errorf("%s expires in %s, want within an hour", cert.Name, left)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/metrics"
+	"github.com/writ-pve/writ/internal/certchain"
 )
 
 // nodeCertificatesEvery is how often the service looks at the certificate of every node.
@@ -35,7 +36,7 @@ func (c *nodeCertificates) look(ctx context.Context) {
 		}
 		// After a failed handshake, the last certificate stays: it may have failed because it has expired.
 		if conn.Certificate != nil {
-			c.note(name, conn.Certificate.NotAfter)
+			c.note(name, certchain.FirstToExpire(conn.Certificate.Chain).NotAfter)
 		}
 	}
 }

@@ -10,14 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -92,7 +90,8 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 
 	v := all[0]
 	n, r := v.order.Nonce, v.said
-	if unknown := unknownKey(ctx, c, f.sign.Fingerprint()); r.IsWaiting() && unknown != nil {
+	keyEnd, unknown := checkKey(ctx, c, f.sign.Fingerprint())
+	if r.IsWaiting() && unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
 
@@ -112,6 +111,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return a.showRequest(requestOutcome{Request: &r}, func(io.Writer, *requests.OpRequest) {})
 	}
 
+	warnOfKeyEnd(a.Err, keyEnd, v)
 	if f.host.Given() {
 		if err := compareWithHost(ctx, a.Err, f.host, v, nil); err != nil {
 			return f.host.Explain(err)
@@ -141,24 +141,6 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return err
 	}
 	return a.follow(ctx, c, o.Request)
-}
-
-// unknownKey returns a problem if the policy doesn't enrol a key, or no longer counts it. If the
-// service doesn't answer, it will check the signature.
-func unknownKey(ctx context.Context, c *apiclient.Client, fingerprint string) *route.Problem {
-	policy, err := c.Policy(ctx)
-	if err != nil || fingerprint == "" {
-		return nil //nolint:nilerr // as above
-	}
-	why := "the policy doesn't enrol the key " + fingerprint
-	for _, k := range policy.Keys {
-		if k.Fingerprint == fingerprint && k.Counts {
-			return nil
-		} else if k.Fingerprint == fingerprint {
-			why = "the policy no longer counts the key " + fingerprint + " of " + k.Person
-		}
-	}
-	return &route.Problem{Reason: string(gate.UnknownKey), Detail: why + ". Nothing is signed"}
 }
 
 // follow shows how the operation of an approved request ends.

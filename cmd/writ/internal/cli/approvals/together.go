@@ -60,7 +60,8 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 // approveTogether signs several requests with one signature, which approves exactly these.
 func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approveFlags, all []*review) error {
 	key := f.sign.Fingerprint()
-	if unknown := unknownKey(ctx, c, key); unknown != nil {
+	keyEnd, unknown := checkKey(ctx, c, key)
+	if unknown != nil {
 		return a.showRequest(requestOutcome{Failure: apiclient.Failure{Problem: unknown, Code: console.ExitRefused}}, nil)
 	}
 
@@ -77,6 +78,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		said[i] = &v.said
 	}
 	a.warnOfNameless(c, said...)
+	warnOfKeyEnd(a.Err, keyEnd, open...)
 
 	if len(open) > signedop.MaxBatch {
 		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps",

@@ -150,6 +150,11 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	if database, ok := store.Store.(*esdb.Store); ok {
 		dr.checkProjections(ctx, database)
 	}
+	if cert := store.Certificate(); cert != nil {
+		for _, e := range attention.OfDatabaseCertificate(cert.Subject.String(), cert.NotBefore, cert.NotAfter, dr.now()) {
+			dr.diagnosis.add(Warn, "certificate", e.Remedy, "%s", e.Text)
+		}
+	}
 
 	if store.Embedded == nil {
 		return

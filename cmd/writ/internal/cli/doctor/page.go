@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/internal/certchain"
 )
 
 // checkOwnCertificates checks when the service's certificates expire. checkListening reports those that can't be read.
@@ -31,7 +32,7 @@ func (dr *doctor) checkOwnCertificates() {
 			continue
 		}
 		if cert, err := files.ReadKeyPair(pair.CertFile, pair.KeyFile); err == nil {
-			dr.checkExpiry(pair.CertFile, cert.Leaf)
+			dr.checkExpiry(pair.CertFile, certchain.FirstToExpire(certchain.Of(cert)))
 		}
 	}
 }
@@ -136,7 +137,7 @@ func askHealth(ctx context.Context, transport *http.Transport, address string) (
 	defer resp.Body.Close()
 
 	if resp.TLS != nil {
-		cert = resp.TLS.PeerCertificates[0]
+		cert = certchain.FirstToExpire(resp.TLS.PeerCertificates)
 	}
 	var health httpapi.Health
 	if json.NewDecoder(io.LimitReader(resp.Body, 4096)).Decode(&health) != nil || health.Status != "ok" {

@@ -35,7 +35,7 @@ func (dr *doctor) askStatus(ctx context.Context) (status httpapi.ServiceStatus) 
 // stateOf returns doctor's state for an entry. Only problems with the installation are failures. A problem with a single guest or
 // op is a warning. isNews is false if doctor has made that check itself.
 func (d Diagnosis) stateOf(kind attention.Kind) (state State, isNews bool) {
-	checkedHere := []attention.Kind{attention.Quorum, attention.Certificate, attention.Policy, attention.Standby}
+	checkedHere := []attention.Kind{attention.Quorum, attention.Certificate, attention.KeyEnds, attention.Policy, attention.Standby}
 	switch {
 	case slices.Contains(checkedHere, kind):
 		return OK, false
