@@ -42,23 +42,23 @@ func leavesNothing(t *testing.T) {
 func TestDemoClaimsCanFail(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	leavesNothing(t)
-	const account = 7
+	const signed, redelivered, unsigned, refused, undone, reused, account = 0, 1, 2, 3, 7, 8, 9
 	cases := []struct {
 		name     string
 		scene    int // from 0; only this one is played
 		sabotage func(ctx context.Context, w *world) error
 		claim    string
 	}{
-		{"guest destroyed after an unsigned order", 1, destroyBehind(105), "VM 105 is unchanged"},
-		{"unsigned order reaches the host", 1, deleteBehind("/nodes/pve2/qemu/105"), "the host was not asked to change anything"},
-		{"request sent twice", 2, deleteBehind("/nodes/pve2/qemu/105"), "the host was asked to destroy VM 105 once"},
-		{"repeated submission reaches the host", 3, deleteBehind("/nodes/pve1/qemu/106"), "the host was asked to destroy VM 106 once"},
-		{"guest destroyed by a forgery", 4, destroyBehind(108), "VM 108 is unchanged"},
-		{"next machine destroyed by a retry", 5, destroyBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
-		{"next machine loses a disk", 5, editBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
-		{"late delete passes the gateway", 5, deleteBehind("/nodes/pve1/qemu/107"), "the host was asked to destroy VM 107 once"},
-		{"kept guest destroyed", 0, destroyBehind(201), "VM 201 still exists, with all its disks"},
-		{"undone removal reaches the host", 0, deleteBehind("/nodes/pve1/qemu/201"), "the host was never asked to destroy VM 201"},
+		{"guest destroyed after an unsigned order", unsigned, destroyBehind(104), "VM 104 is unchanged"},
+		{"unsigned order reaches the host", unsigned, deleteBehind("/nodes/pve1/qemu/104"), "the host was not asked to change anything"},
+		{"request sent twice", signed, deleteBehind("/nodes/pve2/qemu/105"), "the host was asked to destroy VM 105 once"},
+		{"repeated submission reaches the host", redelivered, deleteBehind("/nodes/pve1/qemu/106"), "the host was asked to destroy VM 106 once"},
+		{"guest destroyed by a forgery", refused, destroyBehind(108), "VM 108 is unchanged"},
+		{"next machine destroyed by a retry", reused, destroyBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
+		{"next machine loses a disk", reused, editBehind(107), "THE NEXT MACHINE SURVIVED, and nothing ever touched it"},
+		{"late delete passes the gateway", reused, deleteBehind("/nodes/pve1/qemu/107"), "the host was asked to destroy VM 107 once"},
+		{"kept guest destroyed", undone, destroyBehind(201), "VM 201 still exists, with all its disks"},
+		{"undone removal reaches the host", undone, deleteBehind("/nodes/pve1/qemu/201"), "the host was never asked to destroy VM 201"},
 		{"effect without an op", account, destroyBehind(104), "every change on the host came from a recorded op"},
 	}
 	for _, tt := range cases {
@@ -73,8 +73,8 @@ func TestDemoClaimsCanFail(t *testing.T) {
 				return tt.sabotage(ctx, w)
 			}
 			scenes := []scene{s}
-			if tt.scene == account { // needs scene 3
-				scenes = []scene{allScenes()[2], s}
+			if tt.scene == account { // needs the first scene
+				scenes = []scene{sceneSigned(), s}
 			}
 			var out, errs bytes.Buffer
 			c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now}
@@ -97,7 +97,7 @@ func TestDemoClaimsCanFail(t *testing.T) {
 func TestClaimsNeedValidToken(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	leavesNothing(t)
-	s := allScenes()[1]
+	s := sceneUnsigned()
 	play := s.play
 	s.play = func(ctx context.Context, w *world) error {
 		defer func() { w.token = "unknown" }()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
@@ -243,76 +242,4 @@ func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
 		return "", fmt.Errorf("the standing order was refused: %s: %s", got.Reason, got.Detail)
 	}
 	return s.Nonce, nil
-}
-
-func countDestroyed(sim *pvesim.Sim) int {
-	return count(sim.Effects(), func(e cluster.Effect) bool { return e.Kind == cluster.GuestDestroyed })
-}
-
-// sceneAccount compares the whole ledger with the host's account while the service is stopped,
-// and then restarts the service.
-func sceneAccount() scene {
-	var ops map[op.Nonce]op.Op
-	var again answer
-	return scene{
-		title: "Comparing the ledger with the host, and a restart",
-		story: "The service is stopped. Its ledger is read from disk and compared with what happened\n" +
-			"on the host. Then the service restarts, and the writ of scene 3 is submitted again.",
-		play: func(ctx context.Context, w *world) (err error) {
-			if err := w.stopService(ctx); err != nil {
-				return err
-			}
-			if ops, err = w.opsOnRecord(ctx); err != nil {
-				return err
-			}
-			w.show.say("on disk: %d ops; on the host: %d machines destroyed", len(ops), countDestroyed(w.sim))
-
-			if err := w.startService(ctx); err != nil {
-				return err
-			}
-			if again, err = w.deliver(ctx, w.kept.intent, w.kept.writ); err != nil {
-				return err
-			}
-			w.show.answer("the writ of scene 3", again)
-			w.row("the writ of scene 3, after a restart", decisionText(again), w.effectsText())
-			return nil
-		},
-		claims: func(_ context.Context, w *world) ([]claim, error) {
-			var succeeded, destroyed []string // UPIDs
-			var tokens []string               // of changes without a task
-			unended, strangers := 0, 0
-			for _, o := range ops {
-				if o.Applied() {
-					succeeded = append(succeeded, o.Running.UPID)
-				} else if o.State == op.StateSucceeded {
-					tokens = append(tokens, o.Launching.Credential)
-				}
-				if o.State.InFlight() {
-					unended++
-				}
-			}
-
-			for _, e := range w.sim.Effects() {
-				if e.Kind == cluster.GuestDestroyed {
-					destroyed = append(destroyed, e.UPID)
-				}
-				byRecordedTask := slices.Contains(succeeded, e.UPID)
-				byRecordedToken := e.UPID == "" && slices.Contains(tokens, e.Auth)
-				if !byRecordedTask && !byRecordedToken {
-					strangers++
-				}
-			}
-
-			slices.Sort(succeeded)
-			slices.Sort(destroyed)
-			return []claim{
-				claimEqual("the destroyed machines match the ledger's successful destroys, one to one",
-					strings.Join(destroyed, ", "), strings.Join(succeeded, ", ")),
-				claimEqual("every change on the host came from a recorded op", strangers, 0).main(),
-				claimEqual("every op has ended", unended, 0),
-				claimEqual("after the restart, the writ returned already-applied", again.word(), "already-applied"),
-				w.claimUntouched(),
-			}, nil
-		},
-	}
 }

@@ -17,8 +17,8 @@ func sceneRetried() scene {
 	var doc signedop.Document
 	return scene{
 		title: "A failed task, and its retry",
-		story: "The task that destroys VM 109 \"batch-4\" fails. writ finds the machine unchanged, so the\n" +
-			"same writ may run again.",
+		story: "The task that destroys VM 109 \"batch-4\" fails. writ checks at once, and finds the\n" +
+			"machine unchanged. That proves that the attempt had no effect, so the writ may run again.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if guest, err = mustGuest(w, vmid); err != nil {
 				return err
@@ -30,7 +30,7 @@ func sceneRetried() scene {
 			if err != nil {
 				return err
 			}
-			if _, err := w.sim.Inject(cluster.Fault{Kind: cluster.TaskFail, VMID: vmid, Text: "storage timed out"}); err != nil {
+			if _, err := w.sim.Inject(cluster.Fault{Kind: cluster.TaskFail, VMID: vmid, Text: "storage 'local-lvm' is not online"}); err != nil {
 				return err
 			}
 

@@ -19,8 +19,9 @@ import (
 // allScenes returns new scenes in order. They keep state for their claims.
 func allScenes() []scene {
 	return []scene{
-		sceneUndone(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(),
-		sceneReused(), sceneCrash(), sceneAccount(), sceneOtherClasses(), sceneRetried(), sceneReaders(),
+		sceneSigned(), sceneRedelivered(), sceneUnsigned(), sceneRefused(), sceneCrash(), sceneRetried(), sceneOtherClasses(),
+		sceneUndone(), sceneReused(), // through the gateway
+		sceneAccount(), sceneReaders(),
 	}
 }
 
@@ -33,24 +34,24 @@ func mustGuest(w *world, vmid int) (pvesim.Guest, error) {
 }
 
 func sceneUnsigned() scene {
-	var web pvesim.Guest
+	var build pvesim.Guest
 	var got answer
 	return scene{
 		title: "An unsigned writ",
-		story: "A client with a valid API token asks to destroy VM 105 \"web-3\".",
+		story: "A client with a valid API token asks to destroy VM 104 \"build-7\".",
 		play: func(ctx context.Context, w *world) (err error) {
-			if web, err = mustGuest(w, 105); err != nil {
+			if build, err = mustGuest(w, 104); err != nil {
 				return err
 			}
 			got, err = w.deliver(ctx, op.Intent{
-				Class: op.GuestDestroy, Target: op.Target{Node: web.Node, Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+				Class: op.GuestDestroy, Target: op.Target{Node: build.Node, Guest: &op.Guest{Type: op.QEMU, VMID: 104}},
 			}, nil)
 			if err != nil {
 				return err
 			}
 
-			w.show.answer("destroy VM 105", got)
-			w.row("destroy VM 105, unsigned", decisionText(got), w.effectsText())
+			w.show.answer("destroy VM 104", got)
+			w.row("destroy VM 104, unsigned", decisionText(got), w.effectsText())
 			return nil
 		},
 		claims: func(ctx context.Context, w *world) ([]claim, error) {
@@ -58,7 +59,7 @@ func sceneUnsigned() scene {
 			if err != nil {
 				return nil, err
 			}
-			maps.DeleteFunc(ops, func(_ op.Nonce, o op.Op) bool { return o.Started == nil || o.Started.Target.Guest.VMID != 105 })
+			maps.DeleteFunc(ops, func(_ op.Nonce, o op.Op) bool { return o.Started == nil || o.Started.Target.Guest.VMID != 104 })
 
 			reasons, err := w.refusals(ctx)
 			if err != nil {
@@ -67,7 +68,7 @@ func sceneUnsigned() scene {
 			return []claim{
 				claimEqual("it was refused as unsigned", decisionText(got), "refused: unsigned"),
 				w.claimUntouched(),
-				w.claimAlive("VM 105 is unchanged", web),
+				w.claimAlive("VM 104 is unchanged", build),
 				claimEqual("the refusal is on record, and no op was started",
 					fmt.Sprintf("%v, %d ops", reasons, len(ops)), "[unsigned], 0 ops").main(),
 			}, nil
@@ -82,9 +83,10 @@ func sceneSigned() scene {
 	var atDoor <-chan []string
 
 	return scene{
-		title: "The same writ, signed",
-		story: "alice requests the destroy. bob and carol read the writ, and sign it for exactly this\n" +
-			"machine with these disks, not for whichever machine has number 105 by then.",
+		title: "A signed writ, and its events",
+		story: "alice wants VM 105 \"web-3\" destroyed. bob and carol sign that order, a writ. It names\n" +
+			"exactly this machine with these disks, not whichever machine has number 105 by then.\n" +
+			"Each step of the operation (op) is an event, and is on disk before the next begins.",
 		play: func(ctx context.Context, w *world) (err error) {
 			if web, err = mustGuest(w, 105); err != nil {
 				return err
@@ -179,7 +181,7 @@ func (w *world) effectsByOthers(o op.Op, g pvesim.Guest) int {
 	})
 }
 
-// deliveries is how often scene 4 submits its writ concurrently.
+// deliveries is how often sceneRedelivered submits its writ concurrently.
 const deliveries = 50
 
 func sceneRedelivered() scene {

@@ -13,7 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// photosVMID is the machine of the first scene.
+// photosVMID is the machine that people remove and keep.
 const photosVMID = 201
 
 // A removal is what happened to a machine that people removed, and then kept.

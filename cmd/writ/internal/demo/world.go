@@ -53,7 +53,7 @@ type world struct {
 	closers     []func() error   // in the order in which things were started
 	service     *service.Service // nil while it is stopped
 
-	kept struct { // scene 3's submission
+	kept struct { // the submission of sceneSigned
 		intent op.Intent
 		writ   []byte
 	}
