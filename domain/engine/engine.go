@@ -88,7 +88,22 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	return e, nil
 }
 
-// RunSignedJob runs a submission. It returns InFlight as soon as the claim is on record, or another outcome
+// RunSignedJob runs a submission in these steps:
+//
+//  1. dedupe: read the nonce's stream, to see whether the op has run already.
+//  2. gate: check the signatures, the role and its scope.
+//  3. claim: append OpStarted, which only one caller can do.
+//  4. target lock: wait for the other ops on the target.
+//  5. second look: read policy and target again, and compare the target with what was signed.
+//  6. announce: append OpLaunching, with the exact call.
+//  7. launch: send that call, once.
+//  8. running: append OpTaskRunning, with the host's task.
+//  9. follow: wait for the task's end.
+//  10. verify: check the target, and append OpSucceeded or OpFailed.
+//
+// The table in job/steps.go names the function that decides each step.
+//
+// It returns InFlight as soon as the claim is on record, or another outcome
 // if this submission certainly does nothing. After the claim, the op goes on even if ctx ends; Wait waits for
 // its end.
 //
