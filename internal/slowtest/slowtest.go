@@ -4,7 +4,8 @@
 //	slow   also what CI runs for every change
 //	long   also what takes many minutes
 //
-// A test that takes more than about a second is slow, unless docs/robustness.md names it as the guard of a guarantee.
+// A test that takes more than about a second is slow, unless internal/manual/testdata/guarantees.txt names it as the
+// guard of a guarantee.
 package slowtest
 
 import (

@@ -27,6 +27,9 @@ POST /sim/faults, /sim/upgrade ({"release": "9.3"}) and /sim/options ({"next-id"
 POST /sim/nodes/NODE switches a node off with {"up": false}, and on again with {"up": true}.
 The interface has no authentication, so keep it on loopback.
 
+To reuse a VMID after its guest is destroyed, add another guest with that number. POST /sim/guests takes it as JSON:
+{"vmid": 100, "name": "next", "disks": ["local-lvm:8"], "macs": [""]}. The new guest has its own identity.
+
 With --dir it writes the files that clients need to a folder, which writ init --pvesim reads.
 Started again with the same folder, it uses the same address, and all guests exist again.
 
