@@ -423,3 +423,13 @@ writ keep old
 		}
 	}
 }
+
+func TestGuideForTwoPeopleRunsAsPrinted(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	needTools(t, "bash")
+
+	walk, outputs := stepsIn(t, read(t, filepath.Join(repository, "docs", "guides", "two-people.md")))
+	said := runInShell(t, strings.ReplaceAll(walk, "127.0.0.1:7426", porttest.Free(t)))
+	checkOutputs(t, string(said), outputs)
+}
