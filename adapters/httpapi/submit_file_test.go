@@ -47,8 +47,8 @@ func TestSubmitAcceptsWritFile(t *testing.T) {
 
 	file.body = "{}"
 	wantStatus(t, s.do(file), 422)
-	if n := len(s.engine.submissions()); n != 1 {
-		t.Errorf("%d submissions, want the one", n)
+	if all := s.engine.submissions(); len(all) != 2 || all[1].Intent.Class != "" || string(all[1].Envelope) != "{}" {
+		t.Errorf("got %+v, want the unreadable file submitted without an intent", all)
 	}
 
 	file.header["Content-Type"] = "application/x-www-form-urlencoded" // curl's default

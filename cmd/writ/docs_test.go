@@ -91,17 +91,18 @@ func wrongIn(root *cobra.Command, words []string) string {
 }
 
 func TestDocsCurlCommands(t *testing.T) {
-	needTools(t, "curl")
+	needTools(t, "curl", "jq", "ssh-keygen")
 	page, err := os.ReadFile(filepath.Join(repository, "docs/http.md"))
 	must(t, err)
 	lines := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, -1)
-	wants := []string{`"ready":true`, `"ops":[`, `"state":"open"`, `"outcome":"succeeded"`, ``}
+	wants := []string{`"ready":true`, `"ops":[`, `"state":"open"`, `"outcome":"succeeded"`, ``, `"outcome":"succeeded"`}
 	if len(lines) != len(wants) {
 		t.Fatalf("%d commands, want %d", len(lines), len(wants))
 	}
-	ready, interrupt := startPvesim(t, "--guests", "2")
+	ready, interrupt := startPvesim(t, "--guests", "4")
 	defer interrupt()
 	dir := t.TempDir()
+	key := filepath.Join(dir, "alice.key")
 	do := func(args ...string) {
 		t.Helper()
 		var out bytes.Buffer
@@ -110,8 +111,8 @@ func TestDocsCurlCommands(t *testing.T) {
 		}
 	}
 	site := filepath.Join(dir, "site", "writ.yaml")
-	do("keygen", "--out", filepath.Join(dir, "key"), "--person", "alice", "--no-passphrase")
-	do("setup", "--config", site, "--url", ready.URL, "--fingerprint", ready.Fingerprints["pve1"], "--key", filepath.Join(dir, "key.pub"),
+	do("keygen", "--out", key, "--person", "alice", "--no-passphrase")
+	do("setup", "--config", site, "--url", ready.URL, "--fingerprint", ready.Fingerprints["pve1"], "--key", key+".pub",
 		"--person", "alice", "--admin-password-file", ready.RootFile, "--yes", "--no-guest")
 	t.Setenv("WRIT_LISTEN", "127.0.0.1:0")
 	c, err := config.Load(site, os.Environ())
@@ -121,7 +122,7 @@ func TestDocsCurlCommands(t *testing.T) {
 	defer stop(t, s)
 	<-s.Ready()
 	do("sign", "--config", site, "--audience", s.Audience, "--qemu", "101", "--requested-by", "alice", "--reason", "retired",
-		"--key", filepath.Join(dir, "key"), "--yes", "--out", filepath.Join(dir, "web-1.writ"))
+		"--key", key, "--yes", "--out", filepath.Join(dir, "web-1.writ"))
 	for i, line := range lines {
 		command := string(line[1])
 		if strings.Contains(command, "/v1/events") { // which goes on for ever

@@ -22,6 +22,8 @@
 //  11. a guest to destroy was in the recycle bin as long    not-yet-valid, out-of-scope
 //     as the rule demands (undo), and backed up (backup)
 //
+// An unreadable envelope without a class fails check 3, not check 1.
+//
 // Authenticate runs checks 1 to 8. Permit repeats them with its own time and policy,
 // and then runs 9 to 11. The engine calls Permit again right before a launch, with the
 // newest policy and facts, so a key revoked in the meantime stops the op. The envelope
@@ -119,6 +121,11 @@ func (a *Authenticated) Document() signedop.Document { return a.document }
 // It may be called concurrently. It parses the envelope at most once, and verifies at
 // most signedop.MaxSignatures signatures.
 func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authenticated, Decision) {
+	if s.Intent.Class == "" && len(s.Envelope) > 0 { // a file's intent comes from its document, so an unreadable file has none
+		if _, err := signedop.Parse(s.Envelope); err != nil {
+			return nil, p.refuse(Malformed, err.Error())
+		}
+	}
 	if !s.Intent.Class.Known() {
 		return nil, p.refuse(UnknownClass, fmt.Sprintf("intent.class: %s is not one of %v", quote(string(s.Intent.Class)), op.Orderable()))
 	}

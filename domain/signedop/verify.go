@@ -187,9 +187,18 @@ func (k Key) verify(as kind, message, sig []byte) (flags, error) {
 	return flags{}, nil
 }
 
+// armourBegin is the first line of what ssh-keygen -Y sign writes.
+const armourBegin = "-----BEGIN SSH SIGNATURE-----"
+
+var errArmoured = errors.New("the SSH signature is armoured: strip its BEGIN and END lines and its line breaks, " +
+	"and use the rest as it is, which is already base64")
+
 // verifySSH checks an SSHSIG blob. The key, namespace and hash in the blob are only compared, for clear errors. The
 // verification itself uses the required values.
 func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
+	if bytes.HasPrefix(blob, []byte(armourBegin)) { // accepting it would record signatures that older audits reject
+		return flags{}, errArmoured
+	}
 	claimed, err := sshsig.ParseSignature(blob)
 	if err != nil {
 		return flags{}, fmt.Errorf("not an SSHSIG blob: %s", printable(err.Error()))

@@ -201,7 +201,7 @@ func TestVerifyRejectsSecondEncodings(t *testing.T) {
 			"ssh, a byte more in the signature", bob.Key(),
 			reshape(bobSig, func(s *ssh.Signature) { s.Blob = append(s.Blob, 0) }), "65 bytes where",
 		},
-		{"ssh, armored", bob.Key(), armored(t, bobSig), "not an SSHSIG blob"},
+		{"ssh, armored", bob.Key(), armored(t, bobSig), "is armoured"},
 		{"ecdsa, a zero before r", ec.Key(), reshape(ecSig, func(s *ssh.Signature) {
 			n := s.Blob[3]
 			s.Blob = append([]byte{0, 0, 0, n + 1, 0}, s.Blob[4:]...)

@@ -31,8 +31,8 @@ type submitInput struct {
 
 type submitBody struct {
 	Intent IntentBody `json:"intent" doc:"The operation to run. It must match the signed document exactly."`
-	// The exact bytes are signed, hashed and recorded. Proxies and libraries may re-encode embedded JSON, but not base64.
-	Envelope string `json:"envelope,omitempty" maxLength:"87384" doc:"The writ: the exact bytes of the DSSE envelope file, in standard base64 with padding. Omit it for a class that needs no signature."`
+	// In base64, so that even a damaged file reaches the gate, which records its refusal.
+	Envelope string `json:"envelope,omitempty" maxLength:"87384" doc:"The writ: the DSSE envelope file, in standard base64 with padding. Omit it for a class that needs no signature."`
 }
 
 // IntentBody describes the operation to run.
@@ -210,8 +210,10 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 		return
 	}
 
+	sent = route.CanonicalEnvelope(sent)
 	writ, err := signedop.Parse(sent)
 	if err != nil {
+		a.recordUnreadable(ctx.Context(), sent)
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
@@ -228,6 +230,17 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	next(ctx)
 }
 
+// recordUnreadable lets the gate refuse a file as malformed, which records it like any other refusal. Nothing can run, because the
+// submission has no intent. The caller's error doesn't depend on the record.
+func (a *api) recordUnreadable(ctx context.Context, file []byte) {
+	if len(file) == 0 { // no writ was sent
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, ClaimTimeout)
+	defer cancel()
+	a.Engine.RunSignedJob(ctx, job.Submission{Envelope: file, SubmittedBy: route.CallerFrom(ctx).Name})
+}
+
 // isEnvelope reports whether a JSON body is a signed file instead of a submission.
 func isEnvelope(body []byte) bool {
 	var file struct {
@@ -240,6 +253,6 @@ func isEnvelope(body []byte) bool {
 func (a *api) describeWrit() {
 	content := a.API.OpenAPI().Paths["/v1/ops"].Post.RequestBody.Content
 	content[writType] = &huma.MediaType{Schema: &huma.Schema{
-		Type: huma.TypeObject, Description: "A writ file, byte for byte (curl --data-binary @web-1.writ).",
+		Type: huma.TypeObject, Description: "A writ file (curl --data-binary @web-1.writ). Its envelope may have any layout.",
 	}}
 }

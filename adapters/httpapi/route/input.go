@@ -18,10 +18,12 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/textfile"
 )
 
 // Query is part of each input with a query. It rejects repeated and empty parameters: huma would use the first value, or
@@ -152,7 +154,7 @@ func (a *Routes) ParsePeriod(fromText, untilText string) (from, until time.Time,
 	return from, until, p
 }
 
-// ParseEnvelope decodes an envelope. It accepts only one encoding, so the record holds exactly what was sent.
+// ParseEnvelope decodes an envelope from standard base64, and returns it as [CanonicalEnvelope] does.
 func ParseEnvelope(s string) ([]byte, error) {
 	if strings.ContainsAny(s, "\r\n") {
 		return nil, fmt.Errorf("not standard base64: it contains a line break (use base64 -w0)")
@@ -164,7 +166,17 @@ func ParseEnvelope(s string) ([]byte, error) {
 	if len(raw) > signedop.MaxEnvelopeBytes {
 		return nil, fmt.Errorf("%d bytes, but an envelope may have at most %d", len(raw), signedop.MaxEnvelopeBytes)
 	}
-	return raw, nil
+	return CanonicalEnvelope(raw), nil
+}
+
+// CanonicalEnvelope returns the envelope in a file, however a program or an editor has formatted it. The signed document is in
+// base64, so its bytes don't change. A file without valid JSON is returned as it is, so that its refusal describes what was sent.
+func CanonicalEnvelope(file []byte) []byte {
+	text, err := textfile.DecodeEnvelope(file)
+	if err != nil || !jsontext.Value(text).IsValid() {
+		return file
+	}
+	return signedop.Restore(text)
 }
 
 // MaxBodyBytes fits the largest envelope in base64, plus an intent.

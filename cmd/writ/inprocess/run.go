@@ -41,7 +41,7 @@ func (s *Service) RunJob(ctx context.Context, intent op.Intent, writ []byte, exe
 	if len(writ) > 0 {
 		var err error
 		if sub.Envelope, doc, err = readWrit(writ); err != nil {
-			return unreadable(err)
+			return s.refuseUnreadable(ctx, sub.Envelope, err)
 		}
 		if intent.Target.Guest != nil {
 			sub.Intent.Target.Node = doc.Target.Node // a VMID is unique in its cluster
@@ -91,9 +91,9 @@ func (s *Service) markTarget(exec Executor) Executor {
 // The error is nil only if the op has taken effect, now or before. An error doesn't mean that nothing happened: the answer's
 // Outcome tells a refusal from a failure, and from an op that is still in flight.
 func (s *Service) RunSignedJob(ctx context.Context, writ []byte) (job.Answer, error) {
-	_, doc, err := readWrit(writ)
+	envelope, doc, err := readWrit(writ)
 	if err != nil {
-		r := unreadable(err)
+		r := s.refuseUnreadable(ctx, envelope, err)
 		return r.Answer, r.Err
 	}
 	r := s.RunJob(ctx, doc.Intent(), writ, func(ctx context.Context, call Call) (string, error) {
@@ -105,21 +105,32 @@ func (s *Service) RunSignedJob(ctx context.Context, writ []byte) (job.Answer, er
 	return r.Answer, r.Err
 }
 
-// readWrit returns the envelope of a file, and its unverified document.
+// readWrit returns the envelope of a file, and its unverified document. With an error, envelope is what it failed to read.
 func readWrit(file []byte) (envelope []byte, doc signedop.Document, err error) {
 	text, err := textfile.DecodeEnvelope(file)
 	if err != nil {
-		return nil, doc, err
+		return file, doc, err
 	}
 	envelope = signedop.Restore(text)
 	parsed, err := signedop.Parse(envelope)
 	if err != nil {
-		return nil, doc, err
+		return envelope, doc, err
 	}
 	return envelope, parsed.UnverifiedDocument(), nil
 }
 
-func unreadable(err error) JobResult {
+// refuseUnreadable lets the gate record a writ as malformed. Nothing can run, because the submission has no intent. The result doesn't
+// depend on the record.
+func (s *Service) refuseUnreadable(ctx context.Context, envelope []byte, err error) JobResult {
+	if len(envelope) > 0 {
+		_ = s.whileOpen(ctx, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, ops.ClaimTimeout)
+			defer cancel()
+			s.service.Engine.RunSignedJob(ctx, job.Submission{Envelope: envelope, SubmittedBy: Caller})
+			return nil
+		})
+	}
+
 	return JobResult{
 		Decision: Decision{Reason: gate.Malformed}, Err: fmt.Errorf("read the writ: %w", err),
 		Answer: job.Answer{Outcome: job.RefusedByGate, Reason: gate.Malformed, Detail: err.Error()},
