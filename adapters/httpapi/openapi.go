@@ -62,7 +62,9 @@ func (a *API) serveOpenAPI() {
 		Responses: map[string]*huma.Response{"2XX": {Description: "The recipient has accepted the notice."}},
 	}}}
 
-	openResponses(doc, addDocumentSchema(doc.Components.Schemas))
+	signed := addDocumentSchema(doc.Components.Schemas)
+	addEventSchemas(doc.Components.Schemas, signed)
+	openResponses(doc, signed)
 	schemas := doc.Components.Schemas.Map()
 	delete(schemas, "ErrorModel")
 	delete(schemas, "ErrorDetail")

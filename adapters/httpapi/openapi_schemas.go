@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/writ-pve/writ/adapters/httpapi/eventschema"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -41,6 +43,38 @@ func addDocumentSchema(schemas huma.Registry) *huma.Schema {
 		request.Properties["document"].Extensions = map[string]any{"contentMediaType": "application/json", "contentSchema": ref}
 	}
 	return ref
+}
+
+// addEventSchemas describes the data and the document of a LedgerEvent. The data itself stays open, so that the events of later
+// versions are valid. All types share one component, because some have the names of other components.
+func addEventSchemas(schemas huma.Registry, signed *huma.Schema) {
+	event := schemas.Map()["LedgerEvent"]
+	if event == nil {
+		return
+	}
+
+	schemas.Map()["EventData"] = &huma.Schema{
+		Type: huma.TypeObject, Description: "For each type of event, the schema of a LedgerEvent's data. No response has this form.",
+		Extensions: map[string]any{"properties": dataByType{}},
+	}
+	// huma drops components that nothing refers to.
+	event.Properties["data"].Extensions = map[string]any{"x-by-type": &huma.Schema{Ref: "#/components/schemas/EventData"}}
+	event.Properties["document"].Ref = signed.Ref
+}
+
+// dataByType generates the schemas of all events when the document is written, so that they don't delay the start.
+type dataByType struct{}
+
+// MarshalJSON implements json.Marshaler.
+func (dataByType) MarshalJSON() ([]byte, error) {
+	all, err := eventschema.All()
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range all {
+		s.Schema = "" // only the root of a schema may name its dialect
+	}
+	return json.Marshal(all)
 }
 
 // openResponses allows unknown members in all schemas that only the service writes, because later versions add members. The schemas

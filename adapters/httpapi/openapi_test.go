@@ -33,7 +33,7 @@ func document(t *testing.T, api *httpapi.API) *huma.OpenAPI {
 	var doc struct {
 		Paths      map[string]*huma.PathItem `yaml:"paths"`
 		Components struct {
-			Schemas map[string]*huma.Schema `yaml:"schemas"`
+			Schemas map[string]yaml.Node `yaml:"schemas"`
 		} `yaml:"components"`
 	}
 	// The library's types only have YAML tags, and JSON is valid YAML.
@@ -41,7 +41,12 @@ func document(t *testing.T, api *httpapi.API) *huma.OpenAPI {
 		t.Fatalf("read the OpenAPI document: %v", err)
 	}
 	registry := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
-	for name, s := range doc.Components.Schemas {
+	delete(doc.Components.Schemas, "EventData") // no response has this form, and the library can't read its lists of types
+	for name, node := range doc.Components.Schemas {
+		s := new(huma.Schema)
+		if err := node.Decode(s); err != nil {
+			t.Fatalf("read the schema %s: %v", name, err)
+		}
 		precompute(s)
 		registry.Map()[name] = s
 	}

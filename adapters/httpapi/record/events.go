@@ -35,6 +35,7 @@ type LedgerEvent struct {
 	ID         string          `json:"id"`
 	RecordedAt time.Time       `json:"recorded_at" doc:"When the event was stored, by the store's clock. It is informational; don't base decisions on it."`
 	Data       json.RawMessage `json:"data,omitempty" doc:"The event, byte for byte as recorded, unless withheld says otherwise."`
+	Document   json.RawMessage `json:"document,omitempty" doc:"The signed document of an OpStarted, byte for byte, even while the envelope is withheld. Its SHA-256 is data.payload_sha256. Omitted for an op that needs no signature."`
 	Metadata   json.RawMessage `json:"metadata,omitempty" doc:"The metadata, byte for byte as recorded. It holds the hash that chains the event to the previous ones."`
 	Withheld   string          `json:"withheld,omitempty" enum:"envelope,signature,why,data" doc:"The member that data lacks. envelope or signature: the writ could still be submitted. why: the answer of a notice's recipient may contain a secret. The value data means that all data is missing, because this version can't read the event."`
 }
