@@ -16,6 +16,8 @@ type Event struct {
 	Instance string  `json:"instance,omitempty"`
 	// User is the person or program that caused the event.
 	User string `json:"user,omitempty"`
+	// RequestedBy is the requester that the signed document names.
+	RequestedBy string `json:"requested_by,omitempty"`
 	// AskedBy is the caller that made a request, which may work for User. ByAgent says that it is an AI agent.
 	AskedBy string `json:"asked_by,omitempty"`
 	ByAgent bool   `json:"by_agent,omitzero"`
@@ -23,6 +25,8 @@ type Event struct {
 	Approvers []string `json:"approvers,omitempty"`
 	// Reason is what the requester wrote.
 	Reason string `json:"reason,omitempty"`
+	// Terms say what a standing order allows its Client, for people.
+	Terms  string `json:"terms,omitempty"`
 	Class  string `json:"class,omitempty"`
 	Target string `json:"target,omitempty"`
 	Node   string `json:"node,omitempty"`

@@ -222,6 +222,7 @@ func ofStanding(e *notice.Event, event standing.Event) {
 		for _, signer := range event.Signers {
 			e.Approvers = append(e.Approvers, signer.Person)
 		}
+		describeStandingOrder(e, event.Envelope)
 	case *standing.Voided:
 		e.User = event.By
 		e.Nonce = event.Order.Short()
@@ -233,10 +234,22 @@ func ofStanding(e *notice.Event, event standing.Event) {
 	}
 }
 
+// describeStandingOrder adds what a signed standing order says.
+func describeStandingOrder(e *notice.Event, envelope []byte) {
+	if u, err := signedop.ParseStandingOrder(envelope); err == nil {
+		order := u.Unverified()
+		e.Client = order.Client
+		e.Terms = text.Shorten(gate.TermsText(order), MaxMessage)
+		e.RequestedBy = order.RequestedBy
+		e.Reason = order.Reason
+	}
+}
+
 // describeDocument adds what a signed document says.
 func describeDocument(e *notice.Event, envelope []byte) {
 	if u, err := signedop.Parse(envelope); err == nil {
 		d := u.UnverifiedDocument()
+		e.RequestedBy = d.RequestedBy
 		e.Reason = cmp.Or(e.Reason, d.Reason)
 		aim(e, d.Class, d.Target)
 		addExpectedGuest(e, d)
