@@ -30,6 +30,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	case o.State == op.StateSucceeded:
 		s.end(OutcomeSucceeded, o.Succeeded.At, strings.TrimPrefix(o.Succeeded.DroppedNote(), "; "))
 		s.LeftBehind = o.Succeeded.Residue
+		s.SettledBy = settlers(o.Succeeded.Resolution)
 		if s.Guest == bin.StateDestroying && in.Wait.Request == s.Nonce { // the guest's stream is about to say so
 			s.Guest, s.Damage = bin.StateGone, nil
 		}
@@ -53,6 +54,19 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 
 	in.addRollbacks(&s)
 	return s
+}
+
+// settlers returns the people who signed a resolution, which may be nil.
+func settlers(r *op.Resolved) (people []string) {
+	if r == nil {
+		return nil
+	}
+	for _, signer := range r.Signers {
+		if !slices.Contains(people, signer.Person) {
+			people = append(people, signer.Person)
+		}
+	}
+	return people
 }
 
 // addRun describes an op in flight.
@@ -80,6 +94,7 @@ func (in *Streams) addFailure(s *Status) {
 	o := &in.Op
 	s.end(OutcomeFailed, o.Failed.At, o.Failed.Message)
 	s.Effect = o.Failed.Effect
+	s.SettledBy = settlers(o.Failed.Resolution)
 	if in.Request.inBin() && bin.MayHideKeep(o) {
 		s.Why = bin.HiddenKeep
 	}

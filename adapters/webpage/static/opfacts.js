@@ -1,13 +1,14 @@
-// What was ordered, by whom, why and when. These facts stay the same however the operation ends.
+// What was ordered, by whom, why and when. If people settled the outcome, it also names them.
 
 import { element } from './element.js';
 import { factList } from './facts.js';
 import { instantText } from './time.js';
-import { askerText, capital, kindText, targetText } from './words.js';
+import { askerText, capital, kindText, listText, targetText } from './words.js';
 
 /**
  * @typedef {{node?: string, guest?: {type: string, vmid: number}}} Target
- * @typedef {{class?: string, target?: Target, name?: string, requested_by?: string, reason?: string, ordered_at?: string}} Order
+ * @typedef {{class?: string, target?: Target, name?: string, requested_by?: string, reason?: string, ordered_at?: string,
+ *   settled_by?: string[]}} Order
  */
 
 const missing = 'Not on record';
@@ -36,5 +37,6 @@ export function opFacts(op, request) {
     ['Requester', requester || missing],
     ['Reason', reason ? element('q', {}, reason) : missing],
     ['Date', date ? instantText(date) : missing],
+    ['Settled by', order.settled_by && `${listText(order.settled_by)}, because writ couldn’t prove the outcome`],
   ]));
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -49,10 +50,20 @@ func AudienceQuery(writ *signedop.Unverified) string {
 	return "?audience=" + url.QueryEscape(writ.UnverifiedDocument().Audience)
 }
 
-// DoubtText returns what a list adds to the state of an order that may have run. The status may be nil.
+// DoubtText returns what a list adds to the state of an order whose outcome isn't proven. The status may be nil.
 func DoubtText(s *request.Status) string {
-	if s == nil || !s.MayHaveRun {
+	switch {
+	case s == nil:
+		return ""
+	case s.MayHaveRun:
+		return ", may have run"
+	}
+	return settledText(s)
+}
+
+func settledText(s *request.Status) string {
+	if len(s.SettledBy) == 0 {
 		return ""
 	}
-	return ", may have run"
+	return console.OneLine(", settled by " + strings.Join(s.SettledBy, " and "))
 }

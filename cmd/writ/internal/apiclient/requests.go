@@ -206,6 +206,7 @@ func StatusText(s *request.Status) string {
 	if s.EndedBy != "" {
 		line += " by " + s.EndedBy
 	}
+	line += settledText(s)
 	if s.Why != "" {
 		line += ": " + console.Reason(s.Why, s.EndedBy != "")
 	}
