@@ -103,6 +103,10 @@ func (e *Destroyed) Matches(q *change.Query) bool {
 	c.Name, c.Path = e.String(), "/nodes/"+e.Target.Node+"/"+e.Target.Volume
 	if g := e.Target.Guest; g != nil {
 		c.Path = fmt.Sprintf("/nodes/%s/%s/%d", e.Target.Node, g.Type, g.VMID)
+	} else if q.VMID != 0 && e.Target.Owner() == q.VMID { // a disk or backup counts as its guest's, as in the guest's story
+		anyGuest := *q
+		anyGuest.VMID = 0
+		return anyGuest.Matches(&c)
 	}
 	return q.Matches(&c)
 }

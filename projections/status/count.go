@@ -19,8 +19,7 @@ const maxCounted = 20_000
 // Counts are numbers of ops.
 type Counts struct {
 	Groups []Group
-	// People have signed, requested or withdrawn one of the ops, or would be in the counts if the query had
-	// no Person.
+	// People were involved in one of the ops, or in one that would be counted if the query had no Person.
 	People []string
 	// Complete is false if there were too many ops. The oldest are then not counted.
 	Complete bool

@@ -195,9 +195,8 @@ func (d *Decision) isAbout(ctx context.Context, view projections.ViewReader, q *
 
 // matches checks all filters but the name.
 func (d *Decision) matches(q *Query) bool {
-	onGuest := d.Target.Guest != nil && d.Target.Guest.VMID == q.VMID
 	switch {
-	case q.VMID != 0 && !onGuest,
+	case !q.matchesVMID(d.Target),
 		q.Signer != "" && (d.Kind == Freeze || !slices.Contains(d.By, q.Signer)),
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):

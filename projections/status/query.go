@@ -30,6 +30,8 @@ type Query struct {
 	Node   string // the op's node, or the one that its request went to
 	Signer string // a person's name in the policy
 	OpID   string // of any of the op's attempts
+	// WithVolumes extends VMID to the disks and backups that are named after it.
+	WithVolumes bool
 	// EverFailed selects ops with a failed attempt, whatever became of them.
 	EverFailed bool
 
@@ -43,7 +45,7 @@ type Query struct {
 	Selects func(*Op) bool
 
 	Outcomes []Outcome // any of these
-	Person   string    // signed, requested or withdrew the op
+	Person   string    // was involved in the op in any way
 	Identity string    // of the guest; see IdentityOf
 	// Search is a text in any member that people read, regardless of case.
 	Search string
@@ -288,13 +290,12 @@ func (q *Query) matches(o *Op) bool {
 
 // matchesButPerson is matches without Person. Counts need it to list the people to choose from.
 func (q *Query) matchesButPerson(o *Op) bool {
-	onGuest := o.Target.Guest != nil && o.Target.Guest.VMID == q.VMID
 	switch {
 	case len(q.States) > 0 && !slices.Contains(q.States, o.State),
 		len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, o.Outcome),
 		q.EverFailed && !o.everFailed(),
 		q.Class != "" && o.Class != q.Class,
-		q.VMID != 0 && !onGuest,
+		!q.matchesVMID(o.Target),
 		q.Name != "" && !strings.EqualFold(o.Name, q.Name) && !q.hasOrder(o.Nonce),
 		!strings.HasPrefix(string(o.Nonce), q.ID),
 		q.Search != "" && !o.contains(strings.ToLower(q.Search)),
@@ -306,15 +307,14 @@ func (q *Query) matchesButPerson(o *Op) bool {
 	return q.Selects == nil || q.Selects(o)
 }
 
+func (q *Query) matchesVMID(t op.Target) bool {
+	return q.VMID == 0 || ((t.Guest != nil || q.WithVolumes) && t.Owner() == q.VMID)
+}
+
 func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), minIDSearch)])] }
 
 // everFailed needs no history: only a failure leads to another attempt, and a void keeps the kind of the failure before it.
 func (o *Op) everFailed() bool { return o.Attempt > 1 || o.Kind != "" }
-
-// people returns who signed, requested or withdrew the op.
-func (o *Op) people() []string {
-	return slices.DeleteFunc(append([]string{o.RequestedBy, o.VoidedBy}, o.Signers...), func(name string) bool { return name == "" })
-}
 
 // minIDSearch is how much of a random id must be given: a guest's number is often part of one.
 const minIDSearch = 8

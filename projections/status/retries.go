@@ -11,11 +11,9 @@ func indexRetry(view *projections.Changes, r *row, at sortKey) {
 	if r.retriedWithEffect().IsZero() {
 		return
 	}
-	later := string(at.withTime(r.Retried))
-	view.SetValue(rows+later, r)
-	if g := r.Target.Guest; g != nil {
-		view.Set(guestKey(g.VMID)+later, []byte(r.OpID))
-	}
+	later := at.withTime(r.Retried)
+	view.SetValue(rows+string(later), r)
+	indexGuest(view, r, later)
 }
 
 // listsAt reports whether the query lists an op under this key, and not under that of its other row.

@@ -32,6 +32,7 @@ const (
 // A row is what the view stores of an op.
 type row struct {
 	projections.Track
+	parties
 
 	Nonce string `json:"nonce,omitempty"`
 	// Stream is a stream's name that holds no nonce; in base64, as it may not be text.
@@ -71,6 +72,8 @@ type row struct {
 	VoidedBy string   `json:"voided_by,omitempty"`
 	// Unmarks is the stay whose marks a guest-keep removes.
 	Unmarks string `json:"unmarks,omitempty"`
+
+	marks string // the stay for which a guest-set-aside marks its guest; not stored
 }
 
 // begin returns the row of an op that starts with this event.
@@ -106,6 +109,9 @@ func (r *row) follow(rec projections.Event) {
 		r.Name = e.Facts.Name
 
 		// A new attempt: the stream has the details of the previous one.
+		for _, person := range r.Signers {
+			r.involve(person)
+		}
 		r.Node = ""
 		r.UPID = ""
 		r.Effect = ""
@@ -122,8 +128,13 @@ func (r *row) follow(rec projections.Event) {
 		if e.Class == op.GuestKeep {
 			r.Unmarks = e.Intent.Params.SetAside
 		}
+		if e.Class == op.GuestSetAside {
+			r.marks = e.Intent.Params.SetAside
+		}
 		if e.Keyless {
 			r.RequestedBy = bin.CallerOrNone(e.SubmittedBy)
+		} else {
+			r.involve(e.SubmittedBy)
 		}
 		if e.Standing != nil {
 			r.Standing = e.Standing.Order
@@ -140,11 +151,13 @@ func (r *row) follow(rec projections.Event) {
 		r.UPID = e.UPID
 	case *op.Succeeded:
 		r.Effect = e.Evidence.Effect
+		r.involveSettlers(e.Resolution)
 		if len(e.Residue) > 0 {
 			r.Message = text.Clip("left behind: "+strings.Join(e.Residue, ", "), maxMessage)
 		}
 	case *op.Failed:
 		r.Effect = e.Effect
+		r.involveSettlers(e.Resolution)
 		r.Kind = e.Kind
 		r.Message = text.Clip(e.Message, maxMessage)
 		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && op.DecodeObstacles(e.Evidence.Reasons).Has(op.FieldExpect)
@@ -242,7 +255,7 @@ func (r *row) op() Op {
 		Began: r.Began, Since: r.At, Position: r.Position, Class: r.Class, Target: r.Target, Name: r.Name, Node: r.Node, UPID: r.UPID,
 		Effect: r.Effect, Kind: r.Kind, Message: r.Message,
 		Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
-		Reason: r.Reason, RequestedBy: r.RequestedBy, Identity: r.Identity,
+		Reason: r.Reason, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Involved: r.Involved, Identity: r.Identity,
 		Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
 		Title: r.Title, Values: r.Values, Retried: r.retriedWithEffect(),
 	}
@@ -296,9 +309,8 @@ func nanos(t time.Time) uint64 {
 }
 
 // Keys: an op's row is stored under its sort key, which can be looked up by nonce, and
-// by the id of any attempt. A guest's number leads to the sort keys of its ops, with their
-// ids if they have begun. The few ops that have not ended have their rows twice, as they
-// are asked for most.
+// by the id of any attempt. A guest's number leads to the sort keys of its ops: see
+// indexGuest. The few ops that have not ended have their rows twice, as they are asked for most.
 const (
 	rows    = "o"
 	unended = "u"
@@ -308,6 +320,8 @@ const (
 	asked   = "q" // with its nonce: the document of a request that hasn't ended
 
 	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
+	partiesOf  = "w" // with its nonce: the parties of such a request
+	removedBy  = "s" // with the id of a stay in the recycle bin: its newest requester
 	called     = "c" // with its nonce: a call at the gateway that has neither a request nor an op
 	byRemoval  = "r" // see removalKey
 	byKeep     = "k" // see indexKeep

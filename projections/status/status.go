@@ -107,6 +107,10 @@ type Op struct {
 	Values []string
 	// Reason and RequestedBy are from the signed document. A benign op has none, and RequestedBy is its caller.
 	Reason, RequestedBy string
+	// AskedBy is the caller that made the op's request, such as a tool, an agent or a login.
+	AskedBy string
+	// Involved are the submitters, approvers and settlers, of all attempts. For a guest-set-aside, it is the removal's requester.
+	Involved []string
 	// Identity describes the guest that the op was for; see IdentityOf.
 	Identity string
 	Outcome  Outcome
@@ -122,7 +126,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 17
+const format = 18
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -140,7 +144,9 @@ func (View) Filter() eventstore.Filter {
 // op as corrupt.
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	if n, ok := request.NonceOfStream(string(e.Stream)); ok {
-		follow(view, n, e.Recorded)
+		if err := follow(ctx, view, n, e.Recorded); err != nil {
+			return err
+		}
 		return recordDecision(ctx, view, e.Recorded)
 	}
 	if strings.HasPrefix(string(e.Stream), standing.Register) || strings.HasPrefix(string(e.Stream), gate.PolicyStream) {
@@ -184,7 +190,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 
 	if !known {
-		if err := r.takeCall(ctx, view); err != nil {
+		if err := errors.Join(r.takeCall(ctx, view), r.takeParties(ctx, view)); err != nil {
 			return err
 		}
 		at = []byte(sortKeyOf(r.Began, e.Position))
@@ -201,14 +207,22 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if r.OpID != "" {
 		view.Set(opIDKey(r.OpID), at)
 	}
-	if g := r.Target.Guest; g != nil {
-		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
-	}
+	indexGuest(view, &r, sortKey(at))
 	indexRetry(view, &r, sortKey(at))
 	indexRemoval(view, &r, e.Recorded)
 	indexKeep(view, &r, at)
 	indexLeftovers(view, &r, e)
 	return nil
+}
+
+// indexGuest lists a row under the VMID of its guest, or of the guest that its disk or backup is named after. Only an op that has begun
+// on the guest itself has a value. [Ops.HadGuest] relies on that: a deleted disk doesn't prove that its number had a guest.
+func indexGuest(view *projections.Changes, r *row, at sortKey) {
+	if g := r.Target.Guest; g != nil {
+		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
+	} else if owner := r.Target.Owner(); owner != 0 {
+		view.Set(guestKey(owner)+string(at), []byte{})
+	}
 }
 
 func readRow(ctx context.Context, view *projections.Changes, key string) (row, error) {
@@ -227,22 +241,26 @@ func readRow(ctx context.Context, view *projections.Changes, key string) (row, e
 	return r, err
 }
 
-// follow keeps the document of a request while its op can be withdrawn.
-func follow(view *projections.Changes, n op.Nonce, e eventstore.Recorded) {
+// follow keeps the document and the parties of a request until it ends.
+func follow(ctx context.Context, view *projections.Changes, n op.Nonce, e eventstore.Recorded) error {
 	switch e.Type {
 	case request.TypeMade:
 		view.Delete(called + string(n))
 		// The view of requests and the audit report what can't be read.
 		if made, err := op.DecodeAs(e.Type, e.Data, new(request.Made)); err == nil {
 			view.Set(asked+string(n), made.Document)
+			noteRequester(view, n, made)
 			if made.ByAgent {
 				view.Set(unapproved+string(n), []byte{1})
 			}
 		}
 	case request.TypeApproved:
 		view.Delete(unapproved + string(n))
+		return noteApprover(ctx, view, n, e)
 	case request.TypeSubmitted, request.TypeWithdrawn, request.TypeExpired:
 		view.Delete(asked + string(n))
+		view.Delete(partiesOf + string(n))
 		view.Delete(unapproved + string(n))
 	}
+	return nil
 }

@@ -17,7 +17,7 @@ type OpCounts struct {
 	CaughtUp bool      `json:"caught_up" doc:"True if the answer includes every event that was acknowledged before the call."`
 	Complete bool      `json:"complete" doc:"False if there are more than 20,000 ops. The oldest are then not counted."`
 	Groups   []OpGroup `json:"groups" nullable:"false" doc:"Newest day first. Days without operations are omitted."`
-	People   []string  `json:"people" nullable:"false" doc:"Everyone who signed, requested or withdrew one of the operations. The filter person doesn't affect this list."`
+	People   []string  `json:"people" nullable:"false" doc:"Everyone who was involved in one of the operations. The filter person doesn't affect this list."`
 
 	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }

@@ -45,13 +45,13 @@ type Filter struct {
 	State    []string `query:"state" nullable:"false" maxItems:"32" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt,running,ended,waiting,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged. The other values are those of status.phase and status.outcome."`
 	Outcome  []string `query:"outcome" nullable:"false" maxItems:"8" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
-	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time."`
-	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that have had this whole name or VMID."`
+	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time. GET /v1/activity also lists those on their disks and backups."`
+	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that have had this whole name or VMID. GET /v1/activity also lists those on their disks and backups."`
 	ID       string   `query:"id" maxLength:"128" doc:"Only operations whose nonce begins with these 8 or more digits."`
 	Identity string   `query:"identity" maxLength:"64" doc:"Only operations on the guest with this identity, as returned by GET /v1/guests/{vmid} and by this list. Guests without an identity never match."`
 	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
 	Signer   string   `query:"signer" maxLength:"255" doc:"Only operations that this person signed. Use the name in the policy."`
-	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program signed, requested or withdrew."`
+	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program requested, called for, submitted, approved, withdrew or settled."`
 	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match."`
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
 	From     string   `query:"from" maxLength:"64" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
@@ -109,6 +109,7 @@ type OpItem struct {
 	Detail        string    `json:"detail,omitempty" doc:"Why the operation failed or was voided, or what it is waiting for. Long texts are truncated."`
 	Reason        string    `json:"reason,omitempty" doc:"Why it was ordered."`
 	RequestedBy   string    `json:"requested_by,omitempty" doc:"Who requested it."`
+	AskedBy       string    `json:"asked_by,omitempty" doc:"The caller that made its request, such as a tool, an agent or a login. It may work for requested_by."`
 	Signers       []string  `json:"signers,omitempty" nullable:"false" doc:"Who signed it."`
 	Role          string    `json:"role,omitempty"`
 	Keyless       bool      `json:"keyless,omitzero" doc:"The operation is benign, and ran without a signature."`
@@ -280,7 +281,7 @@ func itemOf(o *status.Op) OpItem {
 		Effect: string(o.Effect), Kind: string(o.Kind),
 		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless,
 		StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
-		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy,
+		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy, AskedBy: o.AskedBy,
 		SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
 		Title: o.Title, Values: o.Values, Retried: o.Retried.UTC(),
 	}

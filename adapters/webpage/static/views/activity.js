@@ -3,6 +3,7 @@
 
 import { answerText, callText, callerText, changeText, originText, outcomeOfChange, settingsText } from '../changes.js';
 import { element, icon, renew } from '../element.js';
+import { isByNamedTool } from '../phrases.js';
 import { moreButton, outsideText } from '../rows.js';
 import { byDay, dayText, time } from '../time.js';
 import { capital, countText, fullStop, listText, named, newsText, outcomeOf, plain, targetText, underOrderOf, whyText } from '../words.js';
@@ -173,8 +174,11 @@ const decisionRow = d => ({
 
 const opRow = o => ({
   key: o.nonce ?? o.op_id, at: o.retried ?? o.began, is: outcomeOf(o),
-  who: o.ended_by ?? (o.standing_order ? [o.requested_by, element('small', {}, underOrderOf(o.signers))]
-    : [o.requested_by, o.signers && element('small', {}, `approved by ${listText(o.signers)}`)]),
+  who: o.ended_by ?? [
+    isByNamedTool(o) ? o.asked_by : o.requested_by,
+    o.standing_order ? element('small', {}, underOrderOf(o.signers)) : o.signers && element('small', {}, `approved by ${listText(o.signers)}`),
+    o.status?.settled_by && element('small', {}, `settled by ${listText(o.status.settled_by)}`),
+  ],
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
     element('small', {}, whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`))],
 });

@@ -47,6 +47,9 @@ Proxmox VE, the attempts that it refused, and what was destroyed outside
 writ, the newest first. Filters are combined with "and". Without --json, it also
 lists approvals, standing orders, freezes and changes of the policy.
 
+--person finds an operation by its requester, by the tool, agent or login that
+called for it, and by those who submitted, approved, withdrew or settled it.
+
 A change has the outcome "started" if Proxmox VE runs it as a task. writ doesn't
 follow those: Proxmox VE's task history says how they ended.
 
@@ -75,10 +78,10 @@ Other changes that were made at the host's own address aren't recorded.`,
 	fl.String("state", "", "only operations, in one of these states: "+strings.Join(listStates, ", "))
 	fl.String("class", "", "only operations of this class, such as guest-destroy")
 	fl.String("signer", "", "only this person's approvals, and the operations and standing orders that they signed")
-	fl.StringVar(&guest, "guest", "", "changes of the guest with this name or VMID")
-	fl.Int("vmid", 0, "changes of the guest with this VMID")
+	fl.StringVar(&guest, "guest", "", "changes of the guest with this name or VMID, and of its disks and backups")
+	fl.Int("vmid", 0, "changes of the guest with this VMID, and of its disks and backups")
 	fl.String("node", "", "changes on this node")
-	fl.String("person", "", "changes by this user or program, and operations that they requested, signed or withdrew")
+	fl.String("person", "", "changes by this user or program, and every operation in which they were involved")
 	fl.String("search", "", "changes with this text, such as a parameter or value")
 	fl.String("outcome", "", "changes with this outcome: "+strings.Join(outcomes, ", "))
 	fl.String("from", "", "changes since this time, such as 2026-11-23T09:00:00Z, or in the last 24h or 7d")
@@ -258,7 +261,7 @@ func activityRow(item ops.ActivityItem) string {
 		if o.Status != nil && !o.Status.HasBegun() {
 			outcome = o.Status.Word()
 		}
-		who := o.RequestedBy
+		who := request.ShownRequester(o.RequestedBy, o.AskedBy, o.Reason)
 		if o.State == "voided" {
 			who = cmp.Or(o.EndedBy, "the service")
 		}

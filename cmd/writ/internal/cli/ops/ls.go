@@ -45,7 +45,10 @@ A page that isn't the last one ends with the command for the next. Operations ne
 place in the list.
 
 If a writ was voided before it was submitted, only its id is known. So --state voided finds
-it, but not filters by class, guest, node or signer.`,
+it, but not filters by class, guest, node or signer.
+
+--guest and --vmid list the operations on the guest itself. writ changes --guest also lists the
+deletions of its disks and backups.`,
 		Example: `  writ ops ls
   writ ops ls --all --limit 20
   writ ops ls --state failed,corrupt --from 2026-11-01T00:00:00Z
@@ -101,7 +104,7 @@ it, but not filters by class, guest, node or signer.`,
 	fl.StringSliceVar(&l.states, "state", nil, "ops in one of these states: "+strings.Join(listStates, ", "))
 	fl.BoolVar(&l.everFailed, "ever-failed", false, "ops with a failed attempt, even if a later one succeeded")
 	fl.StringVar(&l.class, "class", "", "ops of this class, such as guest-destroy")
-	fl.StringVar(&l.guest, "guest", "", "ops on the guest with this name or VMID")
+	fl.StringVar(&l.guest, "guest", "", "ops on the guest with this name or VMID, but not on its disks and backups")
 	fl.IntVar(&l.vmid, "vmid", 0, "ops on the guest with this VMID")
 	fl.StringVar(&l.node, "node", "", "ops that name this node, or were sent to it")
 	fl.StringVar(&l.signer, "signer", "", "ops that this person signed; writ changes --signer also has requests that haven't run")
