@@ -157,6 +157,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return nil, p
 	}
 	q.Limit = in.Limit
+	q.WithVolumes = true
 
 	prefix := a.LedgerText() + ":activity-"
 	out := &activityOutput{Body: Activity{RecordsChanges: a.RecordsChanges}}
