@@ -280,7 +280,7 @@ func TestLongerRecycleBinRequestsGuestsAgain(t *testing.T) {
 		}
 		must(t, json.Unmarshal([]byte(wantRun(m, "bin --json", 0)), &bin))
 		for _, g := range bin.Guests {
-			if g.Wait.State != "waiting" || g.Reason != "retired" || len(bin.Guests) != 2 {
+			if g.Wait.State != "waiting" || g.Reason != "Requested again: retired" || len(bin.Guests) != 2 {
 				t.Errorf("got %+v", bin.Guests)
 			}
 		}

@@ -130,11 +130,24 @@ export function keeper({ session, signal }, draw, look) {
   };
 }
 
+/**
+ * repeatedReason marks the reason of an earlier request, so that no one reads it as the new requester's words.
+ * @param {string} earlier
+ * @returns {string} at most 1,024 bytes
+ */
+export function repeatedReason(earlier) {
+  const again = 'Requested again: ', most = 1024, encoder = new TextEncoder();
+  const reason = earlier.startsWith(again) ? earlier : again + earlier;
+  if (encoder.encode(reason).length <= most) return reason;
+
+  const { read } = encoder.encodeInto(reason, new Uint8Array(most - encoder.encode('…').length));
+  return `${reason.slice(0, read)}…`;
+}
+
 // againOf returns the body of a new request in place of a stranded one. Outside the recycle bin, it waits as long as that one did.
 export function againOf(request, order) {
-  const { class: cls, target, params, set_aside } = order, again = 'Requested again: ';
-  const fits = new TextEncoder().encode(again + order.reason).length <= 1024;
-  const reason = fits && !order.reason.startsWith(again) ? again + order.reason : order.reason;
+  const { class: cls, target, params, set_aside } = order;
+  const reason = repeatedReason(order.reason);
   const body = { intent: { class: cls, target: target.guest ? { guest: target.guest } : target, params }, reason };
   if (!set_aside) body.in = `${Math.ceil((Date.parse(request.not_before) - Date.parse(request.made_at)) / 1000)}s`;
   else if (request.set_aside_at) body.set_aside = set_aside; // the guest may have left meanwhile

@@ -1,6 +1,7 @@
 package approvals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -342,6 +343,8 @@ func newBinDestroyCmd(a *app) *cobra.Command {
 without undo has approved it. Until then, and if people decline it, the guest waits as before.
 If the policy has no such role, the refusal shows the lines to add.
 
+Without --reason, the request says that you gave none, and quotes who removed the guest and why.
+
 The exit codes are those of writ request. It is 1 if the guest isn't in the recycle bin.`,
 		Example: "  writ bin destroy web-3 --reason 'OPS-131: local-lvm is full'",
 		Args:    writfile.GuestArgs(1),
@@ -357,7 +360,7 @@ The exit codes are those of writ request. It is 1 if the guest isn't in the recy
 	f.client.Register(cmd)
 	guest.register(cmd)
 	fl := cmd.Flags()
-	fl.StringVar(&f.reason, "reason", "its space is needed", "why, in one line: people read it before they sign")
+	fl.StringVar(&f.reason, "reason", "", "why, in one line: people read it before they sign")
 	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
 	fl.BoolVar(&f.wait, "wait", false, "wait until it is approved and has run")
 	return cmd
@@ -376,6 +379,8 @@ func (a *app) destroyNow(ctx context.Context, c *apiclient.Client, f requestFlag
 	if err != nil {
 		return err
 	}
+
+	reason := cmp.Or(f.reason, apiclient.ReasonFromRemoval(v.order))
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
-	return a.request(ctx, c, f, client.Request{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
+	return a.request(ctx, c, f, client.Request{Intent: in, Reason: reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
 }

@@ -48,7 +48,7 @@ func (g *guide) requestAgain(ctx context.Context, stranded []requests.OpRequest)
 	return next
 }
 
-// requestLike makes a request with the intent, role and reason of an open one, which it replaces.
+// requestLike makes a request with the intent, role and marked reason of an open one, which it replaces.
 func requestLike(ctx context.Context, service *apiclient.Client, old op.Nonce) (op.Nonce, error) {
 	r, err := service.Request(ctx, old)
 	if err != nil {
@@ -60,7 +60,8 @@ func requestLike(ctx context.Context, service *apiclient.Client, old op.Nonce) (
 	}
 	// With set_aside, a guest that people have kept meanwhile doesn't go back into the recycle bin.
 	made, failure := apiclient.Change(ctx, "Check writ bin.", func(ctx context.Context) (*requests.OpRequest, error) {
-		return service.API().Request(ctx, client.Request{Intent: doc.Intent(), Reason: r.Reason, Role: r.Role, SetAside: doc.SetAside})
+		reason := apiclient.RepeatedReason(r.Reason)
+		return service.API().Request(ctx, client.Request{Intent: doc.Intent(), Reason: reason, Role: r.Role, SetAside: doc.SetAside})
 	})
 	switch {
 	case failure.Problem != nil:
