@@ -38,7 +38,7 @@ func (t *storyWriter) requestSteps(events []eventstore.Recorded) (steps []Step, 
 		case *request.Approved:
 			people++
 			text = fmt.Sprintf("%s approved it, with key %s.", ev.Person, ev.Key)
-			details = []string{"submitted by " + orUnknown(ev.SubmittedBy), fmt.Sprintf("judged by policy %d", ev.PolicySerial)}
+			details = []string{"submitted by " + orUnknown(ev.SubmittedBy), "judged by " + t.policyName(ev.PolicySerial)}
 			headline = fmt.Sprintf("it was requested, and has %s", plural(uint64(people), "approval", "approvals"))
 		case *request.Submitted:
 			text = "The request was closed, because enough people had approved it and its op had begun."
@@ -89,7 +89,7 @@ func lapsedApprovals(events []eventstore.Recorded) (words string) {
 	counted := gate.CountApprovals(TimeOf(&events[len(events)-1]), policy, u).Signatures
 	for _, a := range h.Approvals {
 		if !slices.ContainsFunc(counted, func(s gate.SignatureState) bool { return s.Person == a.Person && s.Fault == "" }) {
-			words += fmt.Sprintf("; the approval of %s no longer counts under policy %d", SafeLine(a.Person), newest.Serial)
+			words += fmt.Sprintf("; the approval of %s no longer counts under %s", SafeLine(a.Person), policyName(newest))
 		}
 	}
 	return words

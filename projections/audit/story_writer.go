@@ -164,7 +164,7 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 			details = append(details, "and "+about)
 		}
 		facts := factsWords(e.Target, e.Facts)
-		allowed := fmt.Sprintf("policy %d allowed the launch, for a target with these facts: %s", e.PolicySerial, facts)
+		allowed := fmt.Sprintf("%s allowed the launch, for a target with these facts: %s", t.policyName(e.PolicySerial), facts)
 		return text, append(details, allowed)
 	case *op.TaskRunning:
 		switch {
@@ -187,9 +187,9 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 		if e.Resolution != nil || e.ExitStatus == "" {
 			text = fmt.Sprintf("Attempt %d succeeded; no answer of the host is on record.", e.Attempt)
 		}
-		return text, append(details, resolvedWords(e.Resolution)...)
+		return text, append(details, t.resolvedWords(e.Resolution)...)
 	case *op.Failed:
-		return failedWords(e)
+		return t.failedWords(e)
 	case *op.Voided:
 		return fmt.Sprintf("%s ended the writ (%s): %s", e.VoidedBy, t.ended, e.Reason), nil
 	case *op.Fenced:
@@ -244,10 +244,10 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	}
 	p, err := gate.Compile(l.Policy, e.PolicySerial)
 	if err != nil {
-		return text, append(details, fmt.Sprintf("decided by policy %d, whose record can't be read", e.PolicySerial))
+		return text, append(details, fmt.Sprintf("decided by %s, whose record can't be read", policyName(l)))
 	}
 	if e.Standing != nil || e.Class.Recycles() { // these decisions also depended on other records
-		return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s", e.PolicySerial, stamp(l.At)))
+		return text, append(details, fmt.Sprintf("decided by %s, in force since %s", policyName(l), stamp(l.At)))
 	}
 
 	site := gate.Site{Agent: e.Agent, Ledger: t.audience(at)}
@@ -257,8 +257,23 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		d = gate.Permit(e.At, p, site, auth, e.Facts)
 	}
 	return text, append(details,
-		fmt.Sprintf("decided by policy %d, in force since %s; the audit's own verdict is %s: %s",
-			e.PolicySerial, stamp(l.At), d.Reason, d.Detail))
+		fmt.Sprintf("decided by %s, in force since %s; the audit's own verdict is %s: %s",
+			policyName(l), stamp(l.At), d.Reason, d.Detail))
+}
+
+// policyName returns the name of the policy with a serial, which may not be on record.
+func (t *storyWriter) policyName(serial uint64) string {
+	l := t.policies[serial]
+	l.Serial = serial
+	return policyName(l)
+}
+
+// policyName returns a policy's number, and the digits of its file's SHA-256 that the names of saved versions end with.
+func policyName(l gate.Loaded) string {
+	if l.SourceSHA256 == (op.Digest{}) {
+		return fmt.Sprintf("policy %d", l.Serial)
+	}
+	return fmt.Sprintf("policy %d (file digest %.12s)", l.Serial, l.SourceSHA256.String())
 }
 
 func orUnknown(s string) string {
@@ -268,7 +283,7 @@ func orUnknown(s string) string {
 	return s
 }
 
-func failedWords(e *op.Failed) (text string, details []string) {
+func (t *storyWriter) failedWords(e *op.Failed) (text string, details []string) {
 	text = fmt.Sprintf("Attempt %d failed (%s): %s", e.Attempt, e.Kind, e.Message)
 	switch e.Effect {
 	case op.EffectNone:
@@ -289,7 +304,7 @@ func failedWords(e *op.Failed) (text string, details []string) {
 	for _, l := range e.LogTail {
 		details = append(details, "the task's log: "+l)
 	}
-	return text, append(details, resolvedWords(e.Resolution)...)
+	return text, append(details, t.resolvedWords(e.Resolution)...)
 }
 
 func fencedWords(e *op.Fenced) (text string, details []string) {
@@ -321,11 +336,11 @@ func evidenceWords(ev *op.Evidence) []string {
 	return all
 }
 
-func resolvedWords(r *op.Resolved) []string {
+func (t *storyWriter) resolvedWords(r *op.Resolved) []string {
 	if r == nil {
 		return nil
 	}
-	all := []string{fmt.Sprintf("people settled it, under policy %d, as %s: %s", r.PolicySerial, r.Role, r.Reason)}
+	all := []string{fmt.Sprintf("people settled it, under %s, as %s: %s", t.policyName(r.PolicySerial), r.Role, r.Reason)}
 	for _, s := range r.Signers {
 		all = append(all, fmt.Sprintf("the resolution was signed by %s, with key %s", s.Person, s.Key))
 	}

@@ -95,6 +95,10 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 	}
 
 	w := console.SafeWriter{W: a.Out}
+	if warning := s.leadingWarning(); warning != "" { // first, because the story may name a forged approver
+		console.PrintWarnings(w, []string{warning})
+		fmt.Fprintln(w)
+	}
 	if len(s.Guests) > 0 {
 		if err := audit.WriteNewestStories(w, given, s.Guests, s.Count); err != nil {
 			return err
@@ -103,9 +107,6 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 	}
 
 	refusedWritsText(w, s.RefusedWrits)
-	if s.Warning != "" {
-		console.PrintWarnings(w, []string{s.Warning})
-	}
 	if s.Note != "" {
 		console.Paragraph(w, s.Note)
 		fmt.Fprintln(w)
@@ -118,6 +119,14 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 		fmt.Fprintln(w, "For an order's signatures and evidence, run this command with its id.")
 	}
 	return nil
+}
+
+// leadingWarning returns why people can't rely on the answer; empty if they can.
+func (s whyAnswer) leadingWarning() string {
+	if s.Warning == "" && s.Order != nil && len(s.Order.Findings) > 0 {
+		return "the record is NOT SOUND, so this story may be wrong or incomplete. The findings follow it"
+	}
+	return s.Warning
 }
 
 // search reads the ledger once, with one of the audit's functions.
