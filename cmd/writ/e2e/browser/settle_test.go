@@ -99,6 +99,10 @@ func (w *four) twoSettle(address string) {
 	carol.meetsNothing()
 	carol.clicks("Sign: no one can tell")
 	carol.sees("It is settled", "INC-7: the node burned down")
+	bob.goes(strings.Replace(address, "request", "op", 1))
+	bob.sees("Settled by", "bob and carol, because writ couldn’t prove the outcome")
+	bob.goes("#/ops")
+	bob.sees("settled by bob and carol")
 
 	var signed struct {
 		Payload    []byte `json:"payload"`
