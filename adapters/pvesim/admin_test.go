@@ -109,6 +109,7 @@ func TestAdminInterfaceChangesTheCluster(t *testing.T) {
 			`POST /guests {"vmid":201,"node":"pve2","running":true} => 201 "running":true`,
 			`POST /nodes/pve2 {"proxy":"hanging","daemon":"silent","quorate":false,"behind":true} => 204`,
 			`POST /nodes/pve2 {"proxy":"tired"} => 400`,
+			`POST /nodes/pve2 {"corosync":"never-started"} => 204`, `POST /nodes/pve2 {"corosync":"tired"} => 400`,
 			`POST /nodes/pve2 {"proxy":"no-route","reload_proxy":true,"kill_proxy":true,"restart_daemon":true,"rotate_tasks":true} => 204`,
 			`POST /nodes/pve2 {"up":false} => 204`, `GET /guests => 200 !"running":true`,
 		},

@@ -32,16 +32,17 @@ func (s *Sim) adminInject(_ *http.Request, f adminFault) (any, error) {
 }
 
 type adminNode struct {
-	Up      *bool  `json:"up"`
-	Quorate *bool  `json:"quorate"`
-	Behind  *bool  `json:"behind"`
-	Proxy   string `json:"proxy"`
-	Daemon  string `json:"daemon"`
-	Skew    string `json:"skew"`
-	Reload  bool   `json:"reload_proxy"`
-	Kill    bool   `json:"kill_proxy"`
-	Restart bool   `json:"restart_daemon"`
-	Rotate  bool   `json:"rotate_tasks"`
+	Up       *bool  `json:"up"`
+	Quorate  *bool  `json:"quorate"`
+	Behind   *bool  `json:"behind"`
+	Proxy    string `json:"proxy"`
+	Daemon   string `json:"daemon"`
+	Corosync string `json:"corosync"`
+	Skew     string `json:"skew"`
+	Reload   bool   `json:"reload_proxy"`
+	Kill     bool   `json:"kill_proxy"`
+	Restart  bool   `json:"restart_daemon"`
+	Rotate   bool   `json:"rotate_tasks"`
 }
 
 func (s *Sim) adminNode(r *http.Request, in adminNode) error {
@@ -59,6 +60,14 @@ func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 	}
 	if change.Daemon, known = states[in.Daemon]; !known {
 		return fmt.Errorf("daemon: unknown state %q", in.Daemon)
+	}
+
+	corosync := map[string]cluster.Corosync{
+		"": 0, "running": cluster.CorosyncRunning, "stopped": cluster.CorosyncStopped,
+		"never-started": cluster.CorosyncNeverStarted, "removed": cluster.CorosyncRemoved,
+	}
+	if change.Corosync, known = corosync[in.Corosync]; !known {
+		return fmt.Errorf("corosync: unknown state %q: use running, stopped, never-started or removed", in.Corosync)
 	}
 
 	if in.Skew != "" {

@@ -44,18 +44,24 @@ func listNodes(c *call) {
 }
 
 func clusterStatus(c *call) {
+	members := c.s.cluster.Order
+	if c.Node.IsAlone() {
+		members = []*cluster.Node{c.Node}
+	}
+	outdated := c.Node.Corosync == cluster.CorosyncStopped
+
 	out := []map[string]any{}
-	if len(c.s.cluster.Order) > 1 {
+	if len(members) > 1 {
 		out = append(out, map[string]any{
 			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name,
-			"nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate && !c.Node.StaleStatus),
-			"version": len(c.s.cluster.Order),
+			"nodes": len(members), "quorate": cluster.Flag(outdated || (c.Node.Quorate && !c.Node.StaleStatus)),
+			"version": len(members),
 		})
 	}
-	for _, n := range c.s.cluster.Order {
+	for _, n := range members {
 		out = append(out, map[string]any{
 			"type": "node", "id": "node/" + n.Name, "name": n.Name, "nodeid": n.ID, "level": "", "ip": n.IP,
-			"local": cluster.Flag(n == c.Node), "online": cluster.Flag(c.s.cluster.Reachable(c.Node, n)),
+			"local": cluster.Flag(n == c.Node), "online": cluster.Flag(outdated || c.s.cluster.Reachable(c.Node, n)),
 		})
 	}
 	c.OK(out)

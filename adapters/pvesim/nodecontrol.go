@@ -20,6 +20,8 @@ type NodeControl struct {
 	// ExpectOneVote is pvecm expected 1. A node without quorum gains it, but its /cluster/status doesn't show that until Quorate is
 	// set or pvedaemon restarts.
 	ExpectOneVote bool
+	// Corosync sets the state of corosync, and with it the quorum. Setting Quorate instead makes corosync run.
+	Corosync cluster.Corosync
 	// Behind freezes the view of user.cfg and the guest list of a node with quorum, as a stalled pmxcfs does, until a
 	// guest comes or goes on the node itself.
 	Behind *bool
@@ -75,6 +77,11 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 		n.Skew = *ch.Skew
 	}
 
+	if ch.Corosync != 0 {
+		n.Corosync, ch.Quorate = ch.Corosync, new(ch.Corosync == cluster.CorosyncRunning)
+	} else if ch.Quorate != nil {
+		n.Corosync = cluster.CorosyncRunning
+	}
 	if ch.Quorate != nil || ch.RestartDaemon {
 		n.StaleStatus = false
 	}

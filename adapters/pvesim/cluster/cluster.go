@@ -94,6 +94,7 @@ type Node struct {
 	Daemon      Health // pvedaemon
 	Quorate     bool
 	StaleStatus bool     // /cluster/status says that it has no quorum, even if it has
+	Corosync    Corosync // unless it runs, the node has no quorum
 	View        *view    // a stale copy of the cluster's files; nil: up to date
 	Waiting     []func() // requests that a hanging pvedaemon has accepted
 	Stalled     []func() // requests that a hanging pveproxy has accepted
@@ -130,9 +131,30 @@ const (
 	Hanging
 )
 
+// Corosync is the state of a node's corosync. In all states but the first, the other nodes see the node as offline, and it answers
+// from its old copy of the cluster's files.
+type Corosync int
+
+// The states of corosync.
+const (
+	CorosyncRunning Corosync = iota + 1
+	// CorosyncStopped has stopped or crashed. /cluster/status goes on claiming quorum, with all nodes online.
+	CorosyncStopped
+	// CorosyncNeverStarted makes /cluster/status that of a node without a cluster.
+	CorosyncNeverStarted
+	// CorosyncRemoved is a node that has left the cluster without a new installation. It answers like one whose corosync has
+	// never started, but HA's status confirms its quorum. Unlike a real one, it can't write to its copy of the files.
+	CorosyncRemoved
+)
+
+// IsAlone reports whether the node answers like one without a cluster.
+func (n *Node) IsAlone() bool {
+	return n.Corosync == CorosyncNeverStarted || n.Corosync == CorosyncRemoved
+}
+
 func (s *Cluster) newNode(name string, id int) *Node {
 	n := &Node{
-		s: s, Name: name, ID: id, Boot: s.Started.Add(-time.Hour), Quorate: true,
+		s: s, Name: name, ID: id, Boot: s.Started.Add(-time.Hour), Quorate: true, Corosync: CorosyncRunning,
 		Proxy: Serving, Daemon: Serving, LastPID: 1000 + s.Random.IntN(20000), IP: fmt.Sprintf("10.99.0.%d", id),
 	}
 	for i := range 32 {

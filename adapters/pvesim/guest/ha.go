@@ -350,8 +350,9 @@ func removeHA(c *call) {
 // haStatus shows the quorum and a row for each managed resource.
 func haStatus(c *call) {
 	n := c.Node
-	quorum := map[string]any{"id": "quorum", "type": "quorum", "node": n.Name, "status": "OK", "quorate": cluster.Flag(n.Quorate)}
-	if !n.Quorate {
+	quorate := n.Quorate || n.Corosync == cluster.CorosyncRemoved
+	quorum := map[string]any{"id": "quorum", "type": "quorum", "node": n.Name, "status": "OK", "quorate": cluster.Flag(quorate)}
+	if !quorate {
 		quorum["status"] = "No quorum on node '" + n.Name + "'!"
 	}
 	out := []map[string]any{quorum}

@@ -25,6 +25,7 @@ func NewCommand(c *console.Console) *cobra.Command {
 an interface for tests: GET /sim/guests, /sim/effects (what really happened), /sim/requests,
 POST /sim/faults, /sim/upgrade ({"release": "9.3"}) and /sim/options ({"next-id": "unique=1"}).
 POST /sim/nodes/NODE switches a node off with {"up": false}, and on again with {"up": true}.
+Its field "corosync" takes running, stopped, never-started or removed.
 The interface has no authentication, so keep it on loopback.
 
 To reuse a VMID after its guest is destroyed, add another guest with that number. POST /sim/guests takes it as JSON:
