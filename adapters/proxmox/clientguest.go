@@ -59,7 +59,7 @@ func (h *Host) ReadVolumeUsers(ctx context.Context, node, volid string) (*op.Vol
 
 // HasNoGuest reports whether a VMID is free, even of guests that the token may not see.
 func (h *Host) HasNoGuest(ctx context.Context, vmid int) (bool, error) {
-	return h.VMIDFree(ctx, h.Front, vmid)
+	return h.VMIDFree(ctx, h.ActiveFront(ctx), vmid)
 }
 
 // DisksOf lists the disks with a guest's VMID on a storage.
@@ -168,7 +168,7 @@ func (h *Host) nodesWith(ctx context.Context, node, volid string) (map[string]bo
 	if err != nil || i < 0 || !bool(storages[i].Shared) {
 		return map[string]bool{node: true}, err
 	}
-	state, err := h.State(ctx, h.Front)
+	state, err := h.State(ctx, h.ActiveFront(ctx))
 	maps.DeleteFunc(state.Online, func(other string, _ bool) bool { return !storages[i].On(other) })
 	return state.Online, err
 }

@@ -35,7 +35,8 @@ const (
 type Config struct {
 	// BaseURL is the API of one node, such as https://pve1.example:8006. It serves requests about the whole cluster
 	// and about nodes without their own URL. It must not be a load balancer, as two related requests must see the same
-	// copy of the cluster's state. Plain http is accepted only for loopback addresses.
+	// copy of the cluster's state. Plain http is accepted only for loopback addresses. Another node can stand in for
+	// requests about the cluster: see inventory.Cluster.ChooseFront.
 	BaseURL string
 	// Nodes are the URLs by node. A request about a listed node goes directly to it, so that no other node can deliver
 	// it late. A fence can only be confirmed if the guest's node can be reached directly.

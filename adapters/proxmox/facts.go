@@ -88,7 +88,7 @@ func (h *Host) storageNames(ctx context.Context, node string, volids []string) (
 // nonGuestFacts returns the node of a target that isn't a guest, and the storage names that can grant it. They come
 // from the target's name and the cluster's configuration, which a guest's administrator can't change.
 func (h *Host) nonGuestFacts(ctx context.Context, t op.Target) (op.Facts, error) {
-	state, err := h.State(ctx, h.Front)
+	state, err := h.State(ctx, h.ActiveFront(ctx))
 	if err != nil {
 		return op.Facts{}, err
 	}

@@ -115,7 +115,7 @@ func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 	var readers sync.WaitGroup
 	readers.Go(func() {
 		if guests, err := h.AllGuests(ctx); err == nil && len(guests) <= fewGuests {
-			_, _ = h.Get(ctx, h.Front, inventory.AllRightsPath)
+			_, _ = h.Get(ctx, h.ActiveFront(ctx), inventory.AllRightsPath)
 		}
 	})
 	paths := []string{"/cluster/replication", "/cluster/backup", "/storage"}
@@ -123,7 +123,7 @@ func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 		paths = append(paths, "/access/acl")
 	}
 	for _, path := range paths {
-		readers.Go(func() { _, _ = h.Get(ctx, h.Front, path) }) // the read that needs the answer reports an error
+		readers.Go(func() { _, _ = h.Get(ctx, h.ActiveFront(ctx), path) }) // the read that needs the answer reports an error
 	}
 	h.readGuestAhead(ctx, in.Target, readers.Wait)
 	readers.Wait()

@@ -54,7 +54,7 @@ func (x *planner) membership(ctx context.Context, entries []access.Entry) (strin
 	}
 
 	asked := append([]string{"/pool"}, pools...)
-	if len(pools) > fewPools || api.HasRead(ctx, x.host.Front, inventory.AllRightsPath) {
+	if len(pools) > fewPools || api.HasRead(ctx, x.host.ActiveFront(ctx), inventory.AllRightsPath) {
 		asked = []string{""} // all objects
 	}
 

@@ -19,6 +19,24 @@ func OfLostQuorum() Entry {
 	}
 }
 
+// OfLoneNode is the entry of a node that answers without a cluster, although several nodes are configured, and none can stand in.
+// Every caller may see it, so it names no node.
+func OfLoneNode() Entry {
+	return Entry{
+		Kind: Quorum, Notify: IfLasting, Text: "Proxmox VE answers as a single node, but writ expects a cluster, so no operation can run",
+		Remedy: "Start corosync on that node. If the cluster was dissolved, correct host.proxmox.nodes, and restart the service",
+	}
+}
+
+// OfStandIn is the entry of a node that stands in for the usual one.
+func OfStandIn(node string) Entry {
+	return Entry{
+		Kind: Node, Subject: "stand-in", Notify: IfLasting, NeedsHost: true,
+		Text:   "Node " + node + " stands in for the node of host.proxmox.url, which is unreachable or has no quorum",
+		Remedy: "Bring that node back. Until then, cluster-wide changes that need approval are refused. " + RunDoctor,
+	}
+}
+
 // OfBrokenNode is the entry of a node that is online, but on which no op can run.
 func OfBrokenNode(node, problem string) Entry {
 	return Entry{

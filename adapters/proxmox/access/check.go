@@ -27,7 +27,7 @@ func (h *Reader) CheckLogin(ctx context.Context) error {
 }
 
 // RefusesLogin reports whether the host rejects the service user's name or password. Unlike CheckLogin it needs no API
-// token.
+// token. It asks the usual node, because choosing another one takes that token.
 func (h *Reader) RefusesLogin(ctx context.Context) bool {
 	if h.Service == nil {
 		return false
@@ -211,7 +211,7 @@ func (h *Reader) OwnTokens(ctx context.Context, now time.Time) (alive, spent int
 	if h.Service == nil {
 		return 0, 0, nil, nil
 	}
-	list, err := h.Service.List(ctx, h.Front)
+	list, err := h.Service.List(ctx, h.ActiveFront(ctx))
 	if err != nil {
 		return 0, 0, nil, err
 	}

@@ -124,7 +124,7 @@ func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 		return nil
 	}
 
-	list, err := h.Service.List(ctx, h.Front)
+	list, err := h.Service.List(ctx, h.ActiveFront(ctx))
 	for _, t := range list {
 		u.token(h.Service.User+"!"+t.Name, t, true)
 	}

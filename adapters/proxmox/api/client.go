@@ -23,8 +23,11 @@ type Client struct {
 	// PollTimeout limits each request except the one that acts on a target.
 	PollTimeout time.Duration
 
+	// Front is the usual node, at Options.BaseURL. It never changes, and may be lost: ask [Client.ActiveFront] about the cluster.
 	Front Endpoint
 	Nodes map[string]Endpoint
+	// PickFront returns Front, or a node that stands in for it. Optional; set it before the first request.
+	PickFront func(context.Context) Endpoint
 
 	pools    map[string]pools // by address, because each may have its own certificates
 	readOnly bool
@@ -132,12 +135,25 @@ func (c *Client) Close() {
 	}
 }
 
-// At returns the node's own endpoint if its URL is known, and otherwise the front node, which forwards requests.
+// At returns the node's own endpoint if its URL is known, and otherwise the usual node, which forwards requests.
+//
+// At ignores a stand-in. Callers remember which node answers at the result, and only a guest's own node may confirm a fence.
 func (c *Client) At(node string) Endpoint {
 	if e, ok := c.Nodes[node]; ok {
 		return e
 	}
 	return c.Front
+}
+
+type frontKey struct{}
+
+// ActiveFront returns the node that answers questions about the cluster. It stays the same during a look, so that all of the look's
+// answers come from one copy of the cluster's state.
+func (c *Client) ActiveFront(ctx context.Context) Endpoint {
+	if c.PickFront == nil {
+		return c.Front
+	}
+	return shared(ctx, frontKey{}, c.PickFront(ctx))
 }
 
 // Get reads a path below the API's root. An error is a *StatusError, a *RequestError, or about an answer that Proxmox
@@ -173,7 +189,7 @@ func (c *Client) Read(ctx context.Context, at Endpoint, path string, into any) e
 
 // ReadCluster decodes a path about the cluster.
 func (c *Client) ReadCluster(ctx context.Context, path string, into any) error {
-	return c.Read(ctx, c.Front, path, into)
+	return c.Read(ctx, c.ActiveFront(ctx), path, into)
 }
 
 // ReadNode decodes a path about a node.

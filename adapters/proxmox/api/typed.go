@@ -29,8 +29,8 @@ import (
 //   - Setup's changes and logins: it sends JSON instead of the form that setup shows, and drops the flag for a second factor.
 //   - Mutations: it may send several calls for one destroy. Its retries, failover and automatic login can repeat a call, so they stay off.
 type Typed struct {
-	at  Endpoint
-	get func(ctx context.Context, at Endpoint, path string) (Reply, error)
+	base *url.URL // the library needs one, but get chooses the node
+	get  func(ctx context.Context, path string) (Reply, error)
 }
 
 // The library's types that callers need to name.
@@ -46,15 +46,21 @@ type (
 )
 
 // Typed reads from the front node with the API token.
-func (c *Client) Typed() Typed { return c.TypedAt(c.Front) }
+func (c *Client) Typed() Typed {
+	return Typed{c.Front.URL, func(ctx context.Context, path string) (Reply, error) {
+		return c.Get(ctx, c.ActiveFront(ctx), path)
+	}}
+}
 
 // TypedAt reads from an endpoint with the API token.
-func (c *Client) TypedAt(at Endpoint) Typed { return Typed{at, c.Get} }
+func (c *Client) TypedAt(at Endpoint) Typed {
+	return Typed{at.URL, func(ctx context.Context, path string) (Reply, error) { return c.Get(ctx, at, path) }}
+}
 
 // TypedAs reads from the front node as a user.
 func (c *Client) TypedAs(user UserReader) Typed {
-	return Typed{c.Front, func(ctx context.Context, at Endpoint, path string) (Reply, error) {
-		return GetAsUser(ctx, user, at, path)
+	return Typed{c.Front.URL, func(ctx context.Context, path string) (Reply, error) {
+		return GetAsUser(ctx, user, c.ActiveFront(ctx), path)
 	}}
 }
 
@@ -141,7 +147,7 @@ func typedRead[T any](t Typed, read func(*pve.Client) (T, error)) (result T, err
 			result, err = none, fmt.Errorf("GET %s: the answer's data can't be read: %s", through.path, Clip(err.Error()))
 		}
 	}()
-	return read(libraryClient(t.at.URL, through))
+	return read(libraryClient(t.base, through))
 }
 
 // typedTransport answers the library's one request with Get. It has no other way to the host, so the library sees no
@@ -172,7 +178,7 @@ func (t *typedTransport) read(req *http.Request) ([]byte, error) {
 	if req.URL.RawQuery != "" {
 		t.path += "?" + req.URL.RawQuery
 	}
-	r, err := t.get(req.Context(), t.at, t.path)
+	r, err := t.get(req.Context(), t.path)
 	if err != nil {
 		return nil, err
 	}

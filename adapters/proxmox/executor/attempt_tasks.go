@@ -130,7 +130,7 @@ func (h *Connection) searchOtherNodes(ctx context.Context, t inventory.TaskFilte
 	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 
-	state, err := h.State(ctx, h.Front)
+	state, err := h.State(ctx, h.ActiveFront(ctx))
 	if err != nil {
 		s.Reasons = append(s.Reasons, "the other nodes could not be listed: "+err.Error())
 		return

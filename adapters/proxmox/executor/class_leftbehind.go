@@ -60,7 +60,7 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 // onOtherNodes is inventory.Storages.StillOn. It reads no storage if there is no other node.
 func onOtherNodes(ctx context.Context, p *Probe, volids []string) (listed []inventory.VolumeOnNode, off []string, err error) {
 	ctx = p.Host.ReadOnce(ctx)
-	state, err := p.Host.State(ctx, p.Host.Front)
+	state, err := p.Host.State(ctx, p.Host.ActiveFront(ctx))
 	if err != nil || (len(state.Online) == 1 && state.Online[p.Before.Node]) {
 		return nil, nil, err
 	}

@@ -77,7 +77,7 @@ func (s *moveSearch) readOwnNode(ctx context.Context, h *inventory.Cluster) (err
 
 // readOtherNodes reads the tasks of all other nodes that are online.
 func (s *moveSearch) readOtherNodes(ctx context.Context, h *inventory.Cluster) error {
-	state, err := h.State(ctx, h.Front)
+	state, err := h.State(ctx, h.ActiveFront(ctx))
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (q backupSearch) needOf(s Storage) Need {
 }
 
 func (cl *Cluster) searchBackups(ctx context.Context, q backupSearch, storages []Storage) ([]ListedBackup, []Unsearched, error) {
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -36,6 +36,8 @@ type Cluster struct {
 	// FailedRemovals returns the attempts on record that may have removed snapshots of a VMID's volumes. It is nil without a ledger.
 	FailedRemovals func(ctx context.Context, vmid int) ([]removal.Failure, error)
 
+	front *FrontChoice
+
 	userLists atomic.Bool // see lister
 	configs   configReads
 
@@ -52,7 +54,12 @@ type Cluster struct {
 
 // NewCluster returns the cluster behind a client.
 func NewCluster(c *api.Client) *Cluster {
-	return &Cluster{Client: c, SyncTimeout: DefaultSyncTimeout, direct: make(map[string]bool), starts: make(map[string]*nodeStarts)}
+	cl := &Cluster{
+		Client: c, SyncTimeout: DefaultSyncTimeout, front: NewFrontChoice(),
+		direct: make(map[string]bool), starts: make(map[string]*nodeStarts),
+	}
+	c.PickFront = cl.chosenFront
+	return cl
 }
 
 // A State is the cluster as one of its nodes sees it.
@@ -62,8 +69,22 @@ type State struct {
 	Local   string // the node that answered; empty if unknown
 }
 
-// State returns the state that one node sees. After a split, other nodes may see another one.
+// State returns the state that one node sees. After a split, other nodes may see another one. If several nodes are configured,
+// the answer of a node without a cluster is a *LoneNodeError.
 func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
+	s, err := cl.listedState(ctx, at)
+	if err != nil {
+		return State{}, err
+	}
+	// The list's quorum can be wrong in both directions. Checking a claimed one every time would add a request to each look.
+	if !s.Quorate || cl.hasFailedAsFront(at) {
+		s.Quorate = cl.hasQuorumNow(ctx, at, s.Local)
+	}
+	return s, nil
+}
+
+// listedState returns the state as a node lists it.
+func (cl *Cluster) listedState(ctx context.Context, at api.Endpoint) (State, error) {
 	const path = "/cluster/status"
 	var rows []struct {
 		Type    string    `json:"type"`
@@ -95,7 +116,8 @@ func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 
 	switch {
 	case clusters == 1:
-		s.Quorate = s.Quorate || cl.hasQuorumNow(ctx, at, s.Local)
+	case clusters == 0 && len(s.Online) == 1 && cl.hasSeveralNodes():
+		return State{}, &LoneNodeError{Node: s.Local, Configured: len(cl.Nodes)}
 	case clusters == 0 && len(s.Online) == 1:
 		s.Quorate = true // a node without a cluster
 	default:
@@ -176,7 +198,7 @@ type VMIDStatus struct {
 func (cl *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) {
 	var old *VMIDStatus
 	var failed []error
-	for _, at := range cl.endpoints("") {
+	for _, at := range cl.endpoints(ctx, "") {
 		v, err := cl.vmidStatusAt(ctx, at, vmid)
 		switch {
 		case err != nil:
@@ -200,9 +222,21 @@ func (cl *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, vmid int) 
 	if err != nil {
 		return VMIDStatus{}, err
 	}
+	if err := cl.checkMember(at, before); err != nil {
+		return VMIDStatus{}, err
+	}
+
 	free, err := cl.VMIDFree(ctx, at, vmid)
 	if err != nil {
 		return VMIDStatus{}, err
+	}
+
+	if len(before.Online) > 1 { // a member's list can claim a quorum that it has lost
+		if !before.Quorate {
+			return VMIDStatus{Free: free}, nil
+		}
+		live, err := cl.liveQuorum(ctx, at, before.Local)
+		return VMIDStatus{Free: free, Quorate: live}, err
 	}
 	after, err := cl.State(ctx, at)
 	if err != nil {

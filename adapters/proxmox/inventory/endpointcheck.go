@@ -20,17 +20,18 @@ type EndpointCheck struct {
 	Err         error
 }
 
-// CheckEndpoints checks each configured URL, the front URL first.
+// CheckEndpoints checks the front node, which may be a stand-in, and then the URL of each configured node.
 func (cl *Cluster) CheckEndpoints(ctx context.Context) []EndpointCheck {
-	return cl.checkEndpoints(ctx, true)
+	return cl.checkEndpoints(ctx, cl.ActiveFront(ctx), true)
 }
 
-// CheckConnections is CheckEndpoints without a credential: it only connects, and checks the certificates.
+// CheckConnections is CheckEndpoints without a credential: it only connects, and checks the certificates. Its first result is
+// always that of the usual node.
 func (cl *Cluster) CheckConnections(ctx context.Context) []EndpointCheck {
-	return cl.checkEndpoints(ctx, false)
+	return cl.checkEndpoints(ctx, cl.Front, false)
 }
 
-func (cl *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck {
+func (cl *Cluster) checkEndpoints(ctx context.Context, front api.Endpoint, ask bool) []EndpointCheck {
 	check := func(node string, at api.Endpoint) EndpointCheck {
 		s := EndpointCheck{For: node, URL: at.URL.Scheme + "://" + at.URL.Host}
 		s.Certificate, s.Err = cl.CertificateAt(ctx, at)
@@ -52,7 +53,7 @@ func (cl *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck
 	var asking sync.WaitGroup
 	for i, node := range names {
 		asking.Go(func() {
-			at := cl.Front
+			at := front
 			if node != "" {
 				at = cl.Nodes[node]
 			}

@@ -62,7 +62,7 @@ func (cl *Cluster) ReadGuestConfig(ctx context.Context, target op.Target) (op.Ob
 }
 
 func (cl *Cluster) noGuest(ctx context.Context) (op.Observed, error) {
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	if err != nil {
 		return op.Observed{}, err
 	}

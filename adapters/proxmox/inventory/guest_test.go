@@ -229,8 +229,8 @@ func TestLocate(t *testing.T) {
 		{
 			"gone, quorum lost meanwhile", script{
 				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
-				proxmoxtest.NextID107:  proxmoxtest.Free107,
-				proxmoxtest.ClusterNow: proxmoxtest.InTurn(proxmoxtest.Data(proxmoxtest.Quorate), proxmoxtest.Data(proxmoxtest.NotQuorate)),
+				proxmoxtest.NextID107: proxmoxtest.Free107,
+				proxmoxtest.QuorumNow: proxmoxtest.LiveQuorum(false),
 			}, false, "", "not quorate",
 		},
 		{

@@ -85,17 +85,26 @@ type haStatusRow struct {
 	Mode      string   `json:"resource_mode"` // only while HA is disarmed
 }
 
-// hasQuorumNow reports whether a node proves that it has quorum, although its /cluster/status denies that. That list is cached until
-// the members change, so it misses pvecm expected 1. HA's status asks the cluster's file system (pve-cluster
-// Cluster.pm#check_cfs_quorum).
+// hasQuorumNow reports whether a node proves that it has quorum, whatever its /cluster/status says. That list is cached until the
+// members change, so it misses pvecm expected 1, and a corosync that has stopped.
 //
 // Without quorum, a destroy still deletes the disks. So an error, an earlier answer, or another node's answer proves nothing.
 func (cl *Cluster) hasQuorumNow(ctx context.Context, at api.Endpoint, node string) bool {
-	var rows []haStatusRow
-	if node == "" || cl.Read(api.ReadAgain(ctx), at, haStatusPath, &rows) != nil {
-		return false
+	live, _ := cl.liveQuorum(ctx, at, node)
+	return live
+}
+
+// liveQuorum reads a node's quorum from HA's status, which asks the cluster's file system (pve-cluster Cluster.pm#check_cfs_quorum).
+func (cl *Cluster) liveQuorum(ctx context.Context, at api.Endpoint, node string) (bool, error) {
+	if node == "" {
+		return false, nil
 	}
-	return slices.ContainsFunc(rows, func(row haStatusRow) bool { return row.Type == "quorum" && row.Node == node && bool(row.Quorate) })
+	var rows []haStatusRow
+	if err := cl.Read(api.ReadAgain(ctx), at, haStatusPath, &rows); err != nil {
+		return false, err
+	}
+	confirms := func(row haStatusRow) bool { return row.Type == "quorum" && row.Node == node && bool(row.Quorate) }
+	return slices.ContainsFunc(rows, confirms), nil
 }
 
 // HAConfig returns HA's "resources", "groups" or "rules" by id. Proxmox VE 8 has no rules.

@@ -71,7 +71,7 @@ func (r reader) privileges(ctx context.Context, object string) (api.Privileges, 
 	typed := r.h.Typed()
 	if r.user != nil {
 		typed = r.h.TypedAs(r.user)
-	} else if api.HasRead(ctx, r.h.Front, AllRightsPath) {
+	} else if api.HasRead(ctx, r.h.ActiveFront(ctx), AllRightsPath) {
 		var all map[string]jsontext.Value
 		var held api.Privileges
 		if r.h.ReadCluster(ctx, AllRightsPath, &all) == nil && json.Unmarshal(all[object], &held) == nil {

@@ -32,7 +32,7 @@ func (cl *Cluster) Recreated(ctx context.Context, target op.Target, since time.T
 	if err != nil {
 		return "", err
 	}
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	if err != nil {
 		return "", err
 	}

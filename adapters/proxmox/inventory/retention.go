@@ -66,7 +66,7 @@ func (cl *Cluster) readRetention(
 	}
 	c.PoolsHidden = !bool(held["/pool"]["Pool.Audit"])
 
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	for node, online := range state.Online {
 		c.Nodes[node] = nil
 		if online && needsNode(c, node) {

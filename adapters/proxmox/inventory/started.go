@@ -30,7 +30,7 @@ func (cl *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, e
 
 // OfflineNodes returns the members of the cluster that are off.
 func (cl *Cluster) OfflineNodes(ctx context.Context) (offline []string, err error) {
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {
 			offline = append(offline, node)
@@ -65,7 +65,7 @@ func (cl *Cluster) Started(ctx context.Context, target op.Target, since host.Sin
 		}
 	}
 
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	if err != nil {
 		return "", err
 	}

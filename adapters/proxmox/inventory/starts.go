@@ -51,7 +51,7 @@ type start struct {
 // it, at the latest. That is a hint, because tasks can be missing: only Started proves that there was none. With an error it
 // returns what it knows of the other nodes.
 func (cl *Cluster) FollowStarts(ctx context.Context) (map[int]time.Time, error) {
-	state, err := cl.State(ctx, cl.Front)
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
 	failed, all := []error{err}, make(map[int]time.Time)
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {

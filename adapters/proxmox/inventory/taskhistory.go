@@ -120,7 +120,7 @@ func (cl *Cluster) Log(ctx context.Context, at api.Endpoint) ([]LogRow, error) {
 
 // LoggedTasks returns the tasks that the cluster's log mentions, with repetitions.
 func (cl *Cluster) LoggedTasks(ctx context.Context) ([]api.UPID, error) {
-	rows, err := cl.Log(ctx, cl.Front)
+	rows, err := cl.Log(ctx, cl.ActiveFront(ctx))
 	if err != nil {
 		return nil, err
 	}

@@ -113,7 +113,7 @@ func (cl *Cluster) volumesLike(ctx context.Context, node, storage, name string, 
 		return cl.listInTurn(ctx, node, storage, backupsQuery(op.ParseVolumeName(name).BackupOwner), need)
 	}
 	// A mistyped name may still be about a backup server. Finding that out isn't worth another read.
-	if strings.HasPrefix(name, "backup/") && api.HasRead(ctx, cl.Front, "/storage") {
+	if strings.HasPrefix(name, "backup/") && api.HasRead(ctx, cl.ActiveFront(ctx), "/storage") {
 		return cl.listInTurn(ctx, node, storage, backupsQuery(0), Required)
 	}
 	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {

@@ -114,7 +114,7 @@ func (l *diskSearch) listOnOtherNodes(ctx context.Context, volids []string) erro
 // addOtherNodes adds an unread list for each other node that has the key's storage.
 func (l *diskSearch) addOtherNodes(ctx context.Context, key diskListKey) error {
 	if l.online == nil {
-		state, err := l.host.State(ctx, l.host.Front)
+		state, err := l.host.State(ctx, l.host.ActiveFront(ctx))
 		if err != nil {
 			return err
 		}

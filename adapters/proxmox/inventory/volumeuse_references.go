@@ -136,7 +136,7 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 		}
 	}
 
-	state, err := h.State(ctx, h.Front)
+	state, err := h.State(ctx, h.ActiveFront(ctx))
 	if err != nil {
 		return nil, SkippedGuests{}, err
 	}
@@ -272,7 +272,7 @@ func (l *runningSearch) follow(ctx context.Context, vmid int) ([]Reference, erro
 
 // isOff reports whether the cluster considers a node offline; false if it can't be asked.
 func (l *runningSearch) isOff(ctx context.Context, node string) bool {
-	state, err := l.host.State(api.ReadAgain(ctx), l.host.Front)
+	state, err := l.host.State(api.ReadAgain(ctx), l.host.ActiveFront(ctx))
 	return err == nil && !state.Online[node]
 }
 
@@ -310,7 +310,7 @@ func (l *runningSearch) ownersListed(ctx context.Context, guests []Placement, ow
 		if vmid == 0 || slices.ContainsFunc(guests, func(g Placement) bool { return g.Guest.VMID == vmid }) {
 			continue
 		}
-		free, err := l.host.VMIDFree(ctx, l.host.Front, vmid)
+		free, err := l.host.VMIDFree(ctx, l.host.ActiveFront(ctx), vmid)
 		switch {
 		case err != nil:
 			return err

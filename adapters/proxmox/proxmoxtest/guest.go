@@ -92,6 +92,7 @@ const (
 	Resources  = "GET /cluster/resources?type=vm"
 	NextID107  = "GET /cluster/nextid?vmid=107"
 	ClusterNow = "GET /cluster/status"
+	QuorumNow  = "GET /cluster/ha/status/current"
 )
 
 var (

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -70,17 +71,46 @@ type RawHost struct {
 
 	t       *testing.T
 	Headers []http.Header
+
+	listedQuorum atomic.Bool // in the last answer to ClusterNow
 }
 
 func NewRawHost(t *testing.T) *RawHost {
 	t.Helper()
 	r := &RawHost{Server: rawhost.New(t), t: t}
 	r.RecordHeaders(&r.Headers)
-	return r
+	// Unless a test scripts it, HA's status agrees with the cluster's.
+	return r.On(QuorumNow, func(conn net.Conn, req *http.Request) bool {
+		return LiveQuorum(r.listedQuorum.Load())(conn, req)
+	})
+}
+
+// LiveQuorum answers QuorumNow for pve1.
+func LiveQuorum(quorate bool) Answer {
+	flag := 0
+	if quorate {
+		flag = 1
+	}
+	return Data(fmt.Sprintf(`[{"id":"quorum","type":"quorum","node":"pve1","quorate":%d}]`, flag))
+}
+
+// A quorumConn notes whether the answer that is written to it lists a quorum.
+type quorumConn struct {
+	net.Conn
+
+	listed *atomic.Bool
+}
+
+func (c quorumConn) Write(answer []byte) (int, error) {
+	c.listed.Store(strings.Contains(string(answer), `"quorate":1`))
+	return c.Conn.Write(answer)
 }
 
 // On sets the answer to a request such as "GET /version".
 func (r *RawHost) On(request string, a Answer) *RawHost {
+	if scripted := a; request == ClusterNow && scripted != nil {
+		a = func(conn net.Conn, req *http.Request) bool { return scripted(quorumConn{conn, &r.listedQuorum}, req) }
+	}
 	r.Server.On(request, a)
 	return r
 }

@@ -149,9 +149,6 @@ func (r *Server) Serve(conn net.Conn) {
 		a := r.answers[name]
 		r.mu.Unlock()
 
-		if a == nil && name == "GET /cluster/ha/status/current" { // it is asked after every NotQuorate
-			a = Data(`[{"id":"quorum","type":"quorum","node":"pve1","quorate":0}]`)
-		}
 		if a == nil {
 			r.t.Errorf("the host was asked for %q, which the script does not know", name)
 			return

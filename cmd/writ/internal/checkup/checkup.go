@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/attention"
@@ -59,6 +60,10 @@ func (c *Checkup) Run(ctx context.Context) error {
 	c.Secrets(unreadable)
 	endpoints := c.Host.CheckEndpoints(ctx)
 	if err := endpoints[0].Err; err != nil {
+		if _, alone := errors.AsType[*inventory.LoneNodeError](err); alone {
+			c.list(attention.OfLoneNode())
+			return nil
+		}
 		if refusal, answered := errors.AsType[*api.StatusError](err); !answered || refusal.Status != http.StatusForbidden {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/internal/certchain"
 )
 
-// Quorum checks what the node at host.proxmox.url says about the quorum.
+// Quorum checks what the front node says about the quorum.
 func (c *Checkup) Quorum(front inventory.EndpointCheck) {
 	if front.Quorate {
 		c.ok("quorum", "the cluster has quorum, by node %s", console.OrDash(front.Node))

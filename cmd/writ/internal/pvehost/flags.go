@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -23,6 +24,7 @@ type Flags struct {
 	fingerprints                                  []string
 
 	urlFlag string
+	front   *inventory.FrontChoice // so that a command that opens the host again doesn't wait for a silent node again
 }
 
 // Register adds the flags to a command.
@@ -45,7 +47,7 @@ func (f *Flags) TakeDefault() {
 func (f *Flags) RegisterBesideService(cmd *cobra.Command) { f.register(cmd, "host-url") }
 
 func (f *Flags) register(cmd *cobra.Command, urlFlag string) {
-	f.urlFlag = urlFlag
+	f.urlFlag, f.front = urlFlag, inventory.NewFrontChoice()
 	with := "with --" + urlFlag + ": "
 	fl := cmd.Flags()
 	fl.StringVar(&f.Config, "config", "", "read the target from the host of this configuration file")
@@ -86,14 +88,7 @@ func (f Flags) OpenToWrite() (*proxmox.Host, error) {
 
 func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 	if f.Config != "" {
-		c, err := config.Load(f.Config, os.Environ())
-		if err != nil {
-			return nil, err
-		}
-		if forSigner {
-			return OpenReader(c)
-		}
-		return Open(c, nil)
+		return f.openConfigured(forSigner)
 	}
 
 	secret, err := files.ReadToken(f.tokenSecretFile)
@@ -118,6 +113,24 @@ func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 		"BaseURL": "--" + f.urlFlag, "TokenID": "--token-id", "Secret": "--token-secret-file", "CAPEM": "--ca-file",
 		"Fingerprints": "--fingerprint",
 	})
+}
+
+func (f Flags) openConfigured(forSigner bool) (*proxmox.Host, error) {
+	c, err := config.Load(f.Config, os.Environ())
+	if err != nil {
+		return nil, err
+	}
+
+	var host *proxmox.Host
+	if forSigner {
+		host, err = OpenReader(c)
+	} else {
+		host, err = Open(c, nil)
+	}
+	if err == nil && f.front != nil {
+		host.ChooseFrontAtFirstUse(f.front)
+	}
+	return host, err
 }
 
 // FindNode returns the node of a guest.

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -191,10 +192,15 @@ var keyOf = map[string]string{ //nolint:gosec // names of keys, not secrets
 	"LaunchTimeout": "host.proxmox.timeouts.launch",
 }
 
-// New returns a host with the result of Settings. Errors name keys of the configuration.
+// New returns a host with the result of Settings. If the usual node is lost at its first use, another node stands in. Errors name
+// keys of the configuration.
 func New(conf proxmox.Config, log *slog.Logger) (*proxmox.Host, error) {
 	host, err := proxmox.New(conf, log)
-	return host, renamed(err, keyOf)
+	if err != nil {
+		return nil, renamed(err, keyOf)
+	}
+	host.ChooseFrontAtFirstUse(inventory.NewFrontChoice())
+	return host, nil
 }
 
 // renamed replaces the name of a field in an error.
@@ -221,8 +227,11 @@ func Remedy(err error) string {
 	broke, asked := errors.AsType[*api.RequestError](err)
 	_, connecting := errors.AsType[*api.ConnectError](err)
 	untrusted, refused := errors.AsType[*hosttrust.UntrustedError](err)
+	_, alone := errors.AsType[*inventory.LoneNodeError](err)
 
 	switch {
+	case alone:
+		return "see whether the node is in a cluster: pvecm status. After a change of host.proxmox.nodes, restart the service"
 	case refused && untrusted.Follows:
 		return "run " + untrusted.Command + ", and compare the certificate that it shows with the node's own: pvenode cert info"
 	case answered && answer.Status == http.StatusUnauthorized:

@@ -65,9 +65,10 @@ func (l look) lastCheckup(ctx context.Context) (checkup.Result, error) {
 
 func (l look) checkup(ctx context.Context) ([]attention.Entry, error) {
 	r, err := l.lastCheckup(ctx)
+	all := append(l.standIn(), r.Entries...) // a checkup can be minutes old
 	if err != nil || !attention.AnyNearlyFull(r.Storages) {
-		return r.Entries, err
+		return all, err
 	}
 	guests, _, err := l.service.Desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
-	return append(attention.OfStorages(r.Storages, guests), r.Entries...), err
+	return append(attention.OfStorages(r.Storages, guests), all...), err
 }

@@ -14,7 +14,7 @@ type hostPart struct{ service *Service }
 
 var _ closer = hostPart{}
 
-func (p hostPart) start(context.Context, *workers) error {
+func (p hostPart) start(_ context.Context, w *workers) error {
 	s := p.service
 	var observe api.Observer
 	if s.tracer != nil {
@@ -24,6 +24,9 @@ func (p hostPart) start(context.Context, *workers) error {
 	var err error
 	if s.Host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe, s.trust); err != nil {
 		return err
+	}
+	if len(s.Host.Nodes) > 1 {
+		w.run(s.followFront)
 	}
 	s.opts.Log.Info("requests to the host are sent", "credentials", string(s.Host.Mode()), "as", p.sender())
 	return nil

@@ -52,11 +52,20 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	}
 
 	dr.diagnosis.ok("api", "%s answers; it is node %s", first.URL, console.OrDash(first.Node))
+	dr.checkStandIn()
 	dr.checkVersion(ctx)
 	dr.checkVMIDReuse(ctx)
 	dr.checkCertificates(endpoints)
 	dr.shared().Quorum(first)
 	dr.shared().Nodes(ctx, endpoints, func(node string) { dr.checkHistory(ctx, node) })
+}
+
+func (dr *doctor) checkStandIn() {
+	if standIn, ok := dr.host.StandIn(); ok {
+		dr.diagnosis.add(Fail, "stand-in",
+			"bring that node back, or name another one in host.proxmox.url: writ setup needs it, and so do cluster-wide changes that need approval",
+			"node %s stands in for %s: %v", standIn.Node, dr.conf.Host.Proxmox.URL, standIn.Why)
+	}
 }
 
 func (dr *doctor) checkVersion(ctx context.Context) {

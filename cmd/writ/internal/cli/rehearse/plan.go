@@ -176,7 +176,7 @@ func (h host) suits(ctx context.Context, e entry, vmid int) (bool, error) {
 
 // accepts reports whether a new guest may have a VMID. Since 9.3, next-id can rule out free ones, too.
 func (h host) accepts(ctx context.Context, vmid int) (bool, error) {
-	_, err := h.Reader.Get(ctx, h.Reader.Front, "/cluster/nextid?vmid="+strconv.Itoa(vmid))
+	_, err := h.Reader.Get(ctx, h.Reader.ActiveFront(ctx), "/cluster/nextid?vmid="+strconv.Itoa(vmid))
 	if refused := api.AsStatus(err); refused != nil && refused.Status == http.StatusBadRequest {
 		return false, nil
 	}

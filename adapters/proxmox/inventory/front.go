@@ -1,0 +1,164 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+)
+
+// This file chooses the front node, which answers questions about the whole cluster. That is the usual node, at api.Client.Front,
+// unless another one stands in for it.
+//
+// A switch proves nothing about an attempt, and changes nothing for one. Its request, its token and the confirmation of its fence go to
+// api.Client.At, which ignores the choice. No request is repeated because of a switch.
+
+// ChooseFrontEvery is how often a service should call [Cluster.ChooseFront].
+const ChooseFrontEvery = 10 * time.Second
+
+// frontTimeout is how long a node may take to prove that it can be the front node.
+const frontTimeout = 10 * time.Second
+
+// A StandIn is a node that is the front node in place of the usual one.
+type StandIn struct {
+	Node string
+	Why  error // why the usual node has failed its last check
+}
+
+// A FrontChoice remembers the front node. Clusters with the same configuration can share one.
+type FrontChoice struct {
+	turn chan struct{}               // held during a choice
+	last atomic.Pointer[frontChosen] // nil before the first choice
+}
+
+type frontChosen struct {
+	standIn StandIn  // zero for the usual node
+	failed  []string // the addresses that have failed their check
+}
+
+// NewFrontChoice returns a choice that hasn't been made yet.
+func NewFrontChoice() *FrontChoice { return &FrontChoice{turn: make(chan struct{}, 1)} }
+
+func (c *FrontChoice) current() frontChosen {
+	if last := c.last.Load(); last != nil {
+		return *last
+	}
+	return frontChosen{}
+}
+
+// ChooseFrontAtFirstUse makes the first question about the cluster wait until the front node is chosen. Call it before any other method.
+func (cl *Cluster) ChooseFrontAtFirstUse(choice *FrontChoice) {
+	cl.front = choice
+	cl.PickFront = func(ctx context.Context) api.Endpoint {
+		if choice.last.Load() == nil {
+			cl.chooseInTurn(ctx, false)
+		}
+		return cl.chosenFront(ctx)
+	}
+}
+
+func (cl *Cluster) chosenFront(context.Context) api.Endpoint {
+	if standIn, ok := cl.StandIn(); ok {
+		return cl.Nodes[standIn.Node]
+	}
+	return cl.Front
+}
+
+// StandIn returns the node that stands in for the usual one, or false if none does. It sends nothing.
+func (cl *Cluster) StandIn() (StandIn, bool) {
+	standIn := cl.front.current().standIn
+	return standIn, standIn.Node != ""
+}
+
+// ChooseFront chooses the usual node if it has quorum, and otherwise the first node, by name, that can stand in. If none can, the front
+// node stays. ChooseFront sends nothing unless several nodes are configured.
+func (cl *Cluster) ChooseFront(ctx context.Context) { cl.chooseInTurn(ctx, true) }
+
+func (cl *Cluster) chooseInTurn(ctx context.Context, again bool) {
+	if !cl.hasSeveralNodes() {
+		return
+	}
+	select {
+	case cl.front.turn <- struct{}{}:
+		defer func() { <-cl.front.turn }()
+	case <-ctx.Done():
+		return
+	}
+	if !again && cl.front.last.Load() != nil {
+		return
+	}
+
+	chosen := cl.choose(ctx)
+	if ctx.Err() == nil { // otherwise the failures say nothing about the nodes
+		cl.front.last.Store(&chosen)
+	}
+}
+
+func (cl *Cluster) choose(ctx context.Context) frontChosen {
+	why := cl.checkFront(ctx, cl.Front)
+	if why == nil {
+		return frontChosen{}
+	}
+
+	// In parallel, because each silent node costs a full timeout.
+	others := cl.otherNodes(cl.Front)
+	failures := make([]error, len(others))
+	var asking sync.WaitGroup
+	for i, node := range others {
+		asking.Go(func() { failures[i] = cl.checkFront(ctx, cl.Nodes[node]) })
+	}
+	asking.Wait()
+
+	chosen := frontChosen{standIn: cl.front.current().standIn, failed: []string{cl.Front.URL.Host}}
+	for i, node := range others {
+		if failures[i] != nil {
+			chosen.failed = append(chosen.failed, cl.Nodes[node].URL.Host)
+		}
+	}
+	if first := slices.Index(failures, nil); first >= 0 {
+		chosen.standIn = StandIn{Node: others[first], Why: why}
+	}
+	return chosen
+}
+
+// otherNodes returns the sorted names of the configured nodes, except for those with the address of one of some endpoints.
+func (cl *Cluster) otherNodes(except ...api.Endpoint) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(cl.Nodes)), func(node string) bool {
+		return slices.ContainsFunc(except, func(at api.Endpoint) bool { return sameAddress(at, cl.Nodes[node]) })
+	})
+}
+
+// checkFront returns why an endpoint can't be the front node. Connecting checks its certificate, and its answers prove that it accepts
+// the API token.
+func (cl *Cluster) checkFront(ctx context.Context, at api.Endpoint) error {
+	ctx, cancel := context.WithTimeout(api.ReadAgain(ctx), frontTimeout)
+	defer cancel()
+
+	state, err := cl.listedState(ctx, at)
+	if err != nil {
+		return err
+	}
+	if err := cl.checkMember(at, state); err != nil {
+		return err
+	}
+
+	live, err := cl.liveQuorum(ctx, at, state.Local)
+	if err == nil && !live {
+		return errNoQuorum(state.Local)
+	}
+	return err
+}
+
+// hasFailedAsFront reports whether an endpoint has failed its check in the last choice.
+func (cl *Cluster) hasFailedAsFront(at api.Endpoint) bool {
+	return slices.Contains(cl.front.current().failed, at.URL.Host)
+}
+
+func errNoQuorum(node string) error {
+	return fmt.Errorf("node %s is not part of a quorate cluster", node)
+}
