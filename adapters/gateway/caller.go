@@ -27,6 +27,8 @@ type Caller struct {
 type CallersConfig struct {
 	Host      *url.URL // of a node: https://pve1.example:8006
 	Transport http.RoundTripper
+	// Front lets another node stand in for Host. Optional.
+	Front Front
 	// Clients returns the current named credentials. Optional.
 	Clients func() Clients
 	// Accepted is called with Identify's context once the host has accepted the sender. Optional.
@@ -40,6 +42,7 @@ type CallersConfig struct {
 // Callers authenticates and authorizes clients. Its methods may be called concurrently.
 type Callers struct {
 	host      *url.URL
+	front     Front
 	transport http.RoundTripper
 	clients   func() Clients
 	accept    func(ctx context.Context)
@@ -60,7 +63,7 @@ func NewCallers(c CallersConfig) *Callers {
 		c.Accepted = func(context.Context) {}
 	}
 	return &Callers{
-		host: c.Host, transport: c.Transport, clients: c.Clients, accept: c.Accepted, inTurn: c.ReadInTurn, now: c.Now,
+		host: c.Host, front: c.Front, transport: c.Transport, clients: c.Clients, accept: c.Accepted, inTurn: c.ReadInTurn, now: c.Now,
 		readers: make(map[[sha256.Size]byte]time.Time),
 	}
 }

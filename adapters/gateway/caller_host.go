@@ -47,7 +47,7 @@ func (c *Callers) sendAs(ctx context.Context, as credential, method, path string
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 
-	u := *c.host
+	u := *c.front.node(ctx, c.host)
 	u.Path, u.RawQuery, _ = strings.Cut(apiRoot+path, "?")
 	req, err := http.NewRequestWithContext(ctx, method, u.String(), nil)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"strings"
 	"sync/atomic"
 
@@ -18,12 +19,13 @@ import (
 type Session struct {
 	callers *Callers
 	as      credential
+	node    *url.URL // of the client's call; an op sends under another context
 }
 
 // SessionOf returns a session with the credential in a request.
 func (c *Callers) SessionOf(r *http.Request) (Session, error) {
 	as, err := c.credentialOf(r.Header)
-	return Session{c, as}, err
+	return Session{c, as, c.front.node(r.Context(), c.host)}, err
 }
 
 // A SessionResponse is the host's answer in a session.
@@ -55,7 +57,7 @@ func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) 
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 
-	u := *s.callers.host
+	u := *s.node
 	u.Path = apiRoot + r.Path
 	body := ""
 	if r.Method == http.MethodPost || r.Method == http.MethodPut {

@@ -24,6 +24,8 @@ import (
 type RelayConfig struct {
 	Host      *url.URL // of a node: https://pve1.example:8006
 	Transport http.RoundTripper
+	// Front lets another node stand in for Host. Optional.
+	Front Front
 	// Credential replaces the credential in a request header if the host needs a different one. Optional.
 	Credential func(http.Header)
 	// Cookies is the prefix of the cookies of writ's own web page, which browsers send to every port. The
@@ -125,7 +127,8 @@ func refuseChunks(w http.ResponseWriter) {
 // rewrite prepares the host's request. The proxy has removed the headers of the client's connection.
 func (p *Relay) rewrite(r *httputil.ProxyRequest) {
 	out := r.Out
-	out.URL.Scheme, out.URL.Host = p.conf.Host.Scheme, p.conf.Host.Host
+	node := p.node(r.In.Context())
+	out.URL.Scheme, out.URL.Host = node.Scheme, node.Host
 	out.Host = r.In.Host // the host builds URLs from it
 	// The proxy has dropped parameters that it can't parse, such as after a semicolon. An unescaped #
 	// would make the host ignore the rest, and carry out another call than the one that was checked.

@@ -24,7 +24,7 @@ func (g *Gateway) sendViewerToNode(r *http.Request, c call.Call) {
 		return
 	}
 	// Every node serves the consoles of all nodes.
-	host := g.cfg.Relay.conf.Host.Hostname()
+	host := g.cfg.Relay.node(r.Context()).Hostname()
 	c.Params["proxy"] = []string{host}
 	if host == "localhost" || net.ParseIP(host).IsLoopback() { // a tunnel
 		delete(c.Params, "proxy") // the host then names the guest's node
