@@ -74,14 +74,14 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 		return err
 	}
 
-	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), localenv.Dial)
+	transport := pvehost.NewTransport(s.Host, s.trust.TLSAt)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
-		Host: host, Transport: transport, Now: clock.System{}.Now,
+		Host: host, Front: transport.Front, Transport: transport, Now: clock.System{}.Now,
 		Clients: clients.current, Accepted: markKnown, ReadInTurn: s.Host.ReadInTurn,
 	})
-	g.checker.Store(gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: clock.System{}.Now}))
+	g.checker.Store(gateway.NewCallers(gateway.CallersConfig{Host: host, Front: transport.Front, Transport: transport, Now: clock.System{}.Now}))
 	g.relay = gateway.NewRelay(gateway.RelayConfig{
-		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
+		Host: host, Front: transport.Front, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
 		Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
 	})
 

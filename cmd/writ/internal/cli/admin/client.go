@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
@@ -198,11 +199,11 @@ func (a *app) nameClient(
 
 // checkAtHost returns an error if the host rejects an API token.
 func (a *app) checkAtHost(ctx context.Context, c *config.Config, token string) error {
-	host, known, err := pvehost.Endpoint(c)
+	host, known, err := pvehost.ActiveEndpoint(ctx, c)
 	if err != nil {
 		return err
 	}
-	transport := gateway.NewTransport(known, nil)
+	transport := gateway.NewTransport(known, localenv.Dial)
 	defer transport.Close()
 	callers := gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: a.Now})
 	r := &http.Request{Method: http.MethodGet, Header: http.Header{"Authorization": {"PVEAPIToken=" + token}}}
