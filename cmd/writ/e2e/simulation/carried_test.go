@@ -28,6 +28,7 @@ func carry(seed uint64, verbose io.Writer) *sim {
 	s.after(8*time.Second, s.world.live)
 	s.after(12*time.Second, s.fate)
 	s.after(10*time.Second, s.world.trouble)
+	s.world.planLossOfUsualNode()
 	s.run(s.start.Add(4*time.Minute), nil)
 	if !s.safety {
 		s.settleDown()
@@ -75,6 +76,7 @@ func worldPolicy(holders ...string) gate.PolicyDocument {
 // carried returns the host for a process of a carried history.
 func (p *process) carried(guard *leader.Detection) (asked, map[op.Class]host.Executor) {
 	h := must(p.sim.world.host(post{p}))
+	go p.followFront(h)
 	executors := h.Executors()
 	for class, x := range executors {
 		executors[class] = adapter{x, p}
