@@ -159,9 +159,18 @@ func TestDoctorWithoutHost(t *testing.T) {
 			false,
 		},
 		"no host at the address": {
-			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
+			func(w *servicetest.World) {
+				w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1")
+				w.T.Setenv("WRIT_HOST_PROXMOX_NODES", "{pve1: 'https://127.0.0.1:1', pve2: 'https://127.0.0.1:1'}")
+			},
 			"api",
 			[]string{"connection refused", "correct host.proxmox.url"},
+			false,
+		},
+		"a host only at the nodes' addresses": {
+			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
+			"stand-in",
+			[]string{"node pve1 stands in", "connection refused", "correct host.proxmox.url"},
 			false,
 		},
 		"a token that the host does not know": {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
@@ -257,6 +258,15 @@ func TestDoctorFindings(t *testing.T) {
 			func(w *servicetest.World) {
 				no := false
 				must(w.T, w.Sim.Node("pve1", pvesim.NodeControl{Quorate: &no}))
+				must(w.T, w.Sim.Node("pve2", pvesim.NodeControl{Quorate: &no}))
+			},
+			console.ExitFailed, "quorum fail",
+			[]string{"node pve1 has no quorum"},
+		},
+		"a quorum that is only claimed": {
+			func(w *servicetest.World) {
+				must(w.T, w.Sim.Node("pve1", pvesim.NodeControl{Corosync: cluster.CorosyncStopped}))
+				must(w.T, w.Sim.Node("pve2", pvesim.NodeControl{Quorate: new(false)}))
 			},
 			console.ExitFailed, "quorum fail",
 			[]string{"node pve1 has no quorum"},

@@ -63,7 +63,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 func (dr *doctor) checkStandIn() {
 	if standIn, ok := dr.host.StandIn(); ok {
 		dr.diagnosis.add(Fail, "stand-in",
-			"bring that node back, or name another one in host.proxmox.url: writ setup needs it, and so do cluster-wide changes that need approval",
+			"bring that node back, or correct host.proxmox.url: writ setup needs it, and so do cluster-wide changes that need approval",
 			"node %s stands in for %s: %v", standIn.Node, dr.conf.Host.Proxmox.URL, standIn.Why)
 	}
 }
