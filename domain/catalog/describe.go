@@ -233,3 +233,18 @@ func agentAlive(e *op.Alive) string {
 	}
 	return "heartbeat of instance " + e.Instance
 }
+
+func instanceReported(e *op.InstanceReported) string {
+	text := fmt.Sprintf("report of instance %s: %s", e.Instance, e.Phase)
+	if e.Problem != "" {
+		text += fmt.Sprintf("; problem: %s", e.Problem)
+	}
+	return text
+}
+
+func callerRevoked(e *op.CallerRevoked) string {
+	if e.Credential != "" {
+		return fmt.Sprintf("the client %s (%s) was removed at instance %s", e.Name, e.Credential, e.Instance)
+	}
+	return fmt.Sprintf("the token of %s was revoked at instance %s", e.Name, e.Instance)
+}

@@ -240,6 +240,8 @@ var rows = []Row{
 	row(op.TypeHeartbeatsRequested, op.StandbyPrefix, func(e *op.HeartbeatsRequested) string {
 		return "standby " + e.Instance + " asks the leader for heartbeats"
 	}),
+	row(op.TypeInstanceReported, op.InstancesStream, instanceReported),
+	row(op.TypeCallerRevoked, op.RevocationsStream, callerRevoked),
 	row(seal.TypeSealed, seal.Stream, func(e *seal.Sealed) string { return e.Seal.String() }, collect(notice.SealEvent)),
 	row(journal.TypeForked, journal.HistoryStream, func(e *journal.Forked) string { return "a restore began the history " + e.History }),
 	row(op.TypeRollbackAccepted, op.LedgerStream, func(e *op.RollbackAccepted) string {

@@ -170,6 +170,14 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		if w.follow(e) {
 			decode[op.HeartbeatsRequested](w.tally, e, op.TypeHeartbeatsRequested)
 		}
+	case stream == op.InstancesStream:
+		if w.follow(e) {
+			decode[op.InstanceReported](w.tally, e, op.TypeInstanceReported)
+		}
+	case stream == op.RevocationsStream:
+		if w.follow(e) {
+			decode[op.CallerRevoked](w.tally, e, op.TypeCallerRevoked)
+		}
 	case strings.HasPrefix(stream, notice.StreamPrefix):
 		w.noticeEvent(e)
 	case strings.HasPrefix(stream, signin.StreamPrefix):
@@ -259,7 +267,7 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
-		op.TypeHeartbeatsRequested, client.TypeDelayed, journal.TypeObstacleFound, op.TypeLateNo,
+		op.TypeHeartbeatsRequested, client.TypeDelayed, journal.TypeObstacleFound, op.TypeLateNo, op.TypeInstanceReported, op.TypeCallerRevoked,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, leftover.TypeCleared, request.TypeDrafted,
 		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut, bin.TypeMarksFound:
 		return true

@@ -27,7 +27,8 @@ func (p *replay) followStarts(rec *eventstore.Recorded) {
 	var e op.TookOver
 	isTakeover := rec.Type == op.TypeTookOver && op.Unmarshal(rec.Data, &e) == nil
 	byCommand := e.Instance == "accept-rollback" || e.Instance == "store-copy" || rec.Stream == op.LedgerStream
-	if byCommand || rec.Type == op.TypeHeartbeatsRequested { // these come right before a start, and would hide its gap
+	byStandby := rec.Type == op.TypeHeartbeatsRequested || rec.Stream == op.InstancesStream
+	if byCommand || byStandby || rec.Stream == op.RevocationsStream { // these need no leader, and would hide the gap before a start
 		return
 	}
 	if isTakeover && !e.At.Before(p.From) {

@@ -1,0 +1,67 @@
+package op
+
+import "time"
+
+// InstancesStream holds what the instances of a ledger in a database report about themselves.
+const InstancesStream = "instances"
+
+// TypeInstanceReported is the type of InstanceReported.
+const TypeInstanceReported = "InstanceReported"
+
+// An InstancePhase says where in the life of its process an instance has made a report.
+type InstancePhase string
+
+// The phases.
+const (
+	InstanceStarted InstancePhase = "started"
+	InstanceRunning InstancePhase = "running"
+	InstanceStopped InstancePhase = "stopped"
+)
+
+// An InstanceProblem says why an instance couldn't run ops as the leader.
+type InstanceProblem string
+
+// The problems.
+const (
+	InstanceLacksHost   InstanceProblem = "host"   // it can't use Proxmox VE
+	InstanceHalted      InstanceProblem = "halted" // its launching is suspended
+	InstanceCannotWrite InstanceProblem = "disk"   // it can't write its views or its high-water mark
+)
+
+// InstanceReported is the state of one instance.
+type InstanceReported struct {
+	Instance string          `json:"instance"`
+	Process  string          `json:"process"` // random, and new at each start
+	At       time.Time       `json:"at"`
+	Phase    InstancePhase   `json:"phase"`
+	Problem  InstanceProblem `json:"problem,omitzero"`
+	Gateway  bool            `json:"gateway,omitzero"` // it has its own record of changes
+	// Peers are the instances that have run at the same time as this one, and that it hasn't forgotten.
+	Peers   []string        `json:"peers,omitzero"`
+	Digests InstanceDigests `json:"digests"`
+}
+
+// InstanceDigests cover the settings that all instances must share. They cover no secret that could be guessed.
+type InstanceDigests struct {
+	Tokens     Digest `json:"tokens"`
+	Clients    Digest `json:"clients"`
+	Recipients Digest `json:"recipients"`
+	Self       Digest `json:"self"`
+}
+
+// RevocationsStream holds the callers that people have revoked at any instance of a ledger in a database. It is apart from the
+// reports, because each start reads all of it.
+const RevocationsStream = "revocations"
+
+// TypeCallerRevoked is the type of CallerRevoked.
+const TypeCallerRevoked = "CallerRevoked"
+
+// CallerRevoked ends an entry of the tokens, or of the gateway's clients, at every instance. It names the entry and not the
+// secret. So it ends every secret that the entry has had, and leaves a later entry with the same name alone.
+type CallerRevoked struct {
+	Name       string    `json:"name"`
+	Credential string    `json:"credential,omitzero"` // of a client of the gateway; empty for a token
+	Created    time.Time `json:"created"`
+	Instance   string    `json:"instance"` // on whose machine the command ran
+	At         time.Time `json:"at"`
+}
