@@ -75,6 +75,8 @@ type Config struct {
 	// OnLead is called after each takeover until it succeeds. Nothing is recovered or launched before.
 	OnLead            func(context.Context) error
 	RollbackDetection leader.Detection
+	// GivesWay is [leader.ElectorConfig.GivesWay]. It may be nil.
+	GivesWay func(leader string) bool
 }
 
 // complete validates the configuration and sets defaults.

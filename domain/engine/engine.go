@@ -72,7 +72,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		Identity: cfg.Identity, Store: cfg.Store, Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log,
 		Suspension: e.suspension, Detector: e.detector,
 		Lease: cfg.Lease, AppendTimeout: cfg.AppendTimeout, CheckEvery: cfg.RecoverEvery,
-		OnLead: cfg.OnLead, BeforeTerm: func() { e.recovery.restartFenceTimes() },
+		OnLead: cfg.OnLead, GivesWay: cfg.GivesWay, BeforeTerm: func() { e.recovery.restartFenceTimes() },
 	})
 	e.recovery = newRecovery(e)
 	e.refusals = newRefusals(cfg.Store, cfg.Identity)
@@ -293,3 +293,7 @@ func (e *Engine) awaitReady(ctx context.Context, t *leader.Term) error {
 		return cmp.Or(e.Suspended(), errors.New("writ is still taking up what was in flight"))
 	}
 }
+
+// MayAppend reports whether the ledger was compared with its high-water mark, and isn't known to be an old copy. An earlier
+// append could hide that events are missing.
+func (e *Engine) MayAppend() bool { return e.detector.PassedMark() }

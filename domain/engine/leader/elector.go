@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 )
 
-// ElectorConfig configures an Elector. Only OnLead is optional.
+// ElectorConfig configures an Elector. Only OnLead and GivesWay are optional.
 type ElectorConfig struct {
 	Identity   journal.Identity
 	Store      eventstore.Store
@@ -32,6 +32,10 @@ type ElectorConfig struct {
 	OnLead func(context.Context) error
 	// BeforeTerm is called right before a new term becomes visible.
 	BeforeTerm func()
+	// GivesWay reports whether another instance should follow the present leader, which may be this one. As the leader, this
+	// instance then holds its heartbeats back. It doesn't resign, so it still leads if the other one has died. As a standby, it
+	// lets the lease pass.
+	GivesWay func(leader string) bool
 }
 
 // An Elector takes over when no other instance leads, and leads until another one takes over. Its methods

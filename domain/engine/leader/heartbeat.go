@@ -64,7 +64,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 		case first || requested || now != heard:
 			heard = now
 			since = e.cfg.Clock.Now()
-		case e.cfg.Clock.Now().Sub(since) >= e.cfg.Lease:
+		case e.cfg.Clock.Now().Sub(since) >= e.cfg.Lease && !e.givesWay(now.instance):
 			e.cfg.Log.Warn("the leader was silent for the whole lease; taking over", "epoch", now.epoch, "lease", e.cfg.Lease)
 			return now.epoch, true
 		}
@@ -73,6 +73,19 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			return 0, false
 		}
 	}
+}
+
+func (e *Elector) givesWay(leader string) bool {
+	return e.cfg.GivesWay != nil && e.cfg.GivesWay(leader)
+}
+
+// OnRecord returns the instance that took over last, or "" if that one has resigned or none ever led. It may have crashed since.
+func OnRecord(ctx context.Context, store eventstore.Store, agent string) (string, error) {
+	h, err := readHeartbeat(ctx, store, agent)
+	if err != nil || h.resigned {
+		return "", err
+	}
+	return h.instance, nil
 }
 
 func (e *Elector) readHeartbeat() (heartbeat, error) {
@@ -122,7 +135,7 @@ func (e *Elector) keepLeading(t *Term) *SupersededError {
 
 		now := e.cfg.Clock.Now()
 		due := e.cfg.Lease > 0 && now.Sub(sent).Abs() > e.cfg.Lease/2
-		if due && err == nil && e.owesHeartbeat(t) {
+		if due && err == nil && !e.givesWay(e.cfg.Identity.Instance) && e.owesHeartbeat(t) {
 			if err := e.sendHeartbeat(e.stopping, t, false); err == nil {
 				sent = now
 			} else if e.stopping.Err() == nil {

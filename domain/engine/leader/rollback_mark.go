@@ -86,6 +86,15 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	return nil
 }
 
+// PassedMark reports whether the ledger was compared with its mark, and isn't known to be an old copy.
+func (d *Detector) PassedMark() bool {
+	d.mu.Lock()
+	compared := d.compared || d.cfg.HighWater == nil
+	d.mu.Unlock()
+
+	return compared && !d.cfg.Suspension.Any(OldLedger)
+}
+
 // CheckMark returns an error if a ledger's high-water mark shows that it may be an old copy. It is for commands: a service has
 // a [Detector]. Only HighWater and Shared of the detection are used.
 func CheckMark(ctx context.Context, store eventstore.Store, detection Detection) error {
