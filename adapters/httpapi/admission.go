@@ -30,7 +30,7 @@ func (a admission) admit(o *route.Recorder, r *http.Request) *route.Problem {
 	address, _, _ := net.SplitHostPort(r.RemoteAddr) // empty on the socket
 	holder := slots.Holder{Caller: address, Route: o.Operation}
 	switch r.URL.Path {
-	case healthPath: // a busy process is alive, and this route never waits
+	case healthPath, leaderPath: // a busy process is alive and may lead, and these routes never wait
 		return nil
 	case readyPath:
 		return moveTo(a.polls, holder, o)

@@ -131,7 +131,7 @@ func logPath(p string) string {
 
 // probe reports whether programs poll a path.
 func probe(p string) bool {
-	return slices.Contains([]string{healthPath, readyPath, metricsPath, record.ChangesPath}, p)
+	return slices.Contains([]string{healthPath, readyPath, leaderPath, metricsPath, record.ChangesPath}, p)
 }
 
 // discardedResponse records a response without sending it.

@@ -17,6 +17,7 @@ import (
 const (
 	healthPath = "/healthz"
 	readyPath  = "/readyz"
+	leaderPath = "/leaderz"
 	// readyTime limits all checks together. The route is unauthenticated, so results are cached for readyAge to protect the
 	// ledger and the host, and failures for failingAge, so that clients notice a started service sooner.
 	readyTime  = 5 * time.Second
@@ -64,6 +65,26 @@ func (a *API) registerHealth() {
 		Description: "Returns the result of each check. If instances share a ledger, only the leader is ready.",
 		Responses:   responses,
 	}, a.ready)
+	a.registerLeader()
+}
+
+func (a *API) registerLeader() {
+	if a.cfg.Leads == nil {
+		return
+	}
+	huma.Register(a.API, huma.Operation{
+		OperationID: "leader", Method: http.MethodGet, Path: leaderPath, Summary: "Check whether this instance is the leader",
+		Description: "For load balancers. Unlike /readyz, it succeeds while the host is down, because the leader then still accepts " +
+			"keeps and freezes.",
+		Responses: a.Responses(Health{}, map[int]string{200: "This instance is the leader."}, map[int]string{
+			503: "This instance is a standby, is stopping, or hasn't reached its ledger for a lease.",
+		}),
+	}, func(context.Context, *struct{}) (*healthOutput, error) {
+		if a.Stopping.Err() != nil || !a.cfg.Leads() {
+			return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "this instance is not the leader")
+		}
+		return &healthOutput{Body: Health{Status: "ok"}}, nil
+	})
 }
 
 // A readiness caches the results of the checks.

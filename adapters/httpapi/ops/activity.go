@@ -210,7 +210,21 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	}
 	lacksStatus := slices.ContainsFunc(out.Body.Items, func(item ActivityItem) bool { return item.Op != nil && item.Op.Status == nil })
 	out.Body.Incomplete = a.gapsOf(lag, &in.Filter, lacksStatus)
+	if !noChanges {
+		out.Body.Incomplete = append(out.Body.Incomplete, a.changesElsewhere(q.From)...)
+	}
 	return out, nil
+}
+
+// changesElsewhere says whose changes a list lacks. Each instance only has those that passed its own gateway.
+func (a *api) changesElsewhere(since time.Time) (gaps []string) {
+	if a.OtherGateways == nil {
+		return nil
+	}
+	for _, name := range a.OtherGateways(since) {
+		gaps = append(gaps, "Changes that passed the gateway of instance "+name+" are missing: only that instance lists them.")
+	}
+	return gaps
 }
 
 // lagOf returns the lag of the first part that may lack events, if there is one.

@@ -44,6 +44,8 @@ type Config struct {
 	FindGuests func(ctx context.Context, q audit.GuestQuery) (*audit.GuestRecord, error)
 	// RecordsChanges is false if the gateway is off.
 	RecordsChanges bool
+	// OtherGateways names the other instances whose gateways may have recorded changes since a time.
+	OtherGateways func(since time.Time) []string
 	// Applied lists spent nonces; nil disables the route.
 	Applied AppliedKeys
 	// Refusals lists refused writs; nil disables the route.
