@@ -102,7 +102,7 @@ var sections = []section{
 	{"callers", "Sessions, roles and keys.", []string{"/v1/session", "/v1/policy", "/v1/people", "/v1/passkeys"}},
 	{
 		"service", "The health of the service, and the release of its host.",
-		[]string{statusPath, healthPath, readyPath, metricsPath, "/v1/release"},
+		[]string{statusPath, healthPath, readyPath, leaderPath, metricsPath, "/v1/release"},
 	},
 }
 
