@@ -45,13 +45,16 @@ const (
 	KeyEnds     Kind = "key-ends"    // an approver's last key expires
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 	Building    Kind = "building"    // a view is being built
+
+	OtherInstance Kind = "instance" // is gone or broken, or differs from this one
 )
 
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
 	return []Kind{
 		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Damaged, Bypassed, Certificate, Approvers, Policy, Notices,
-		Background, Frozen, Tool, Token, KeyEnds, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds, Rehearsal, Standby,
+		Background, OtherInstance, Frozen, Tool, Token, KeyEnds, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds,
+		Rehearsal, Standby,
 	}
 }
 
@@ -62,6 +65,7 @@ var problems = map[Kind]string{
 	Certificate: "a certificate", Approvers: "approvers", Policy: "the policy file", Notices: "notices", Background: "background work",
 	Token: "a token", Storage: "a full storage", Protected: "a protected guest", Unknown: "a check", OrderEnds: "a standing order",
 	Tool: "a tool", Leftover: "a disk that was left behind", Overdue: "an overdue order", KeyEnds: "an approver's key",
+	OtherInstance: "another instance",
 }
 
 // Problem names what entries of a kind are about, such as "the problem with the ledger".

@@ -48,6 +48,7 @@ func (l look) sources() []attention.Source {
 		{About: "the traces of keeps, voids and freezes", Read: l.vetoes, NeedsHost: true},
 		{About: "the size of the host's user.cfg", Read: s.userConfig.attention},
 		{About: "the ledger's version", Read: l.features},
+		{About: "the other instances", Read: l.otherInstances},
 		{About: "background work", Read: l.backgroundWork},
 		{About: "the views", Read: s.views.attention},
 		{About: "the certificate's renewal", Read: l.renewal},

@@ -239,7 +239,9 @@ func (l look) callerTokens(context.Context) (all []attention.Entry, _ error) {
 		return nil, errors.New(console.OneLine(err.Error()))
 	}
 	for _, t := range file.Tokens {
-		all = append(all, attention.OfCallerToken(t.Name, t.Created, t.Expires, l.now)...)
+		if !l.service.revocations.current().HasToken(t.Name, t.Created) {
+			all = append(all, attention.OfCallerToken(t.Name, t.Created, t.Expires, l.now)...)
+		}
 	}
 	return all, nil
 }

@@ -23,7 +23,7 @@ import (
 // tools lists what keeps a tool from removing guests. A tool is a client that has a name or a standing order.
 func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attention.Entry) {
 	s := l.service
-	file, unreadable := s.opts.Config.ReadGatewayClients()
+	file, unreadable := s.readGatewayClients()
 	policy, err := s.policyInForce(ctx)
 	if unreadable != nil || err != nil {
 		return nil // other sources report both errors
@@ -58,7 +58,7 @@ func (l look) tools(ctx context.Context, orders []standing.Shown) (all []attenti
 
 // unreachable returns why no call at the gateway belongs to a client. An unreadable file proves nothing, and has its own entry.
 func (s *Service) unreachable(client string) op.Obstacle {
-	file, err := s.opts.Config.ReadGatewayClients()
+	file, err := s.readGatewayClients()
 	if err != nil {
 		return op.Obstacle{}
 	}
@@ -68,7 +68,7 @@ func (s *Service) unreachable(client string) op.Obstacle {
 // toolCredentials returns the credentials of each tool, and the tools whose standing orders let them remove guests. It ignores
 // read errors, because other sources report them.
 func (s *Service) toolCredentials(ctx context.Context) (tools map[string][]config.GatewayClient, removes map[string]bool) {
-	file, err := s.opts.Config.ReadGatewayClients()
+	file, err := s.readGatewayClients()
 	if err != nil {
 		return nil, nil
 	}

@@ -98,7 +98,8 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Started:           s.Host.Started,
 		FindBackup:        s.Host.FindBackup,
 		RollbackDetection: rollbackChecks{s}.detection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
-		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
+		GivesWay: s.instances.givesWay,
+		Timing:   pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})
 	if err != nil {
 		return err

@@ -19,11 +19,13 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // maxGatewayConnections leaves file handles for the ledger. Tests lower it.
@@ -37,6 +39,7 @@ type gatewayServer struct {
 	server  *http.Server // nil unless it serves
 	relay   *gateway.Relay
 	callers *gateway.Callers
+	clients *clientsFile
 	// checker tries the secrets that the service keeps for clients. Checkups may begin before the gateway does.
 	checker atomic.Pointer[gateway.Callers]
 	// end closes consoles, which may stay open indefinitely.
@@ -63,7 +66,8 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
-	clients := &clientsFile{conf: c, log: s.opts.Log, seen: seen, clients: named.Callers()}
+	g.clients = &clientsFile{conf: c, log: s.opts.Log, revocations: &s.revocations, seen: seen, configured: named}
+	g.clients.applyRevocations()
 
 	host, _, err := pvehost.Endpoint(c)
 	if err != nil {
@@ -77,7 +81,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	transport := pvehost.NewTransport(s.Host, s.trust.TLSAt)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Front: transport.Front, Transport: transport, Now: clock.System{}.Now,
-		Clients: clients.current, Accepted: markKnown, ReadInTurn: s.Host.ReadInTurn,
+		Clients: g.clients.current, Accepted: markKnown, ReadInTurn: s.Host.ReadInTurn,
 	})
 	g.checker.Store(gateway.NewCallers(gateway.CallersConfig{Host: host, Front: transport.Front, Transport: transport, Now: clock.System{}.Now}))
 	g.relay = gateway.NewRelay(gateway.RelayConfig{
@@ -172,18 +176,27 @@ func (g *gatewayServer) close() error {
 // A clientsFile follows the file of the gateway's clients. It checks the file for every call, so that a client has its name,
 // and with it its standing order, as soon as the command that added it has ended.
 type clientsFile struct {
-	conf *config.Config
-	log  *slog.Logger
+	conf        *config.Config
+	log         *slog.Logger
+	revocations *revocationsWatch
 
-	mu      sync.Mutex
-	seen    fs.FileInfo // before the last read
-	clients gateway.Clients
+	mu         sync.Mutex
+	seen       fs.FileInfo            // before the last read
+	configured *config.GatewayClients // at the last read that succeeded
+	revoked    int                    // how many revocations were known
+	clients    gateway.Clients
+	digest     op.Digest // of the clients
 }
 
-// current returns the clients. An unreadable file changes nothing.
+// current returns the clients. An unreadable file changes nothing, but revocations apply even then.
 func (f *clientsFile) current() gateway.Clients {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	if f.revoked != f.revocations.current().Count() {
+		f.applyRevocations()
+	}
+
 	path := f.conf.Serve.ProxmoxClientsFile
 	now := files.Stat(path)
 	if files.Unchanged(f.seen, now) {
@@ -195,7 +208,27 @@ func (f *clientsFile) current() gateway.Clients {
 		f.log.Error("can't reload the gateway's clients, keeping the old ones", "file", path, "err", err)
 		return f.clients
 	}
-	f.clients = named.Callers()
-	f.log.Info("the gateway's clients were reloaded", "file", path, "clients", len(named.Clients))
+	f.configured = named
+	f.applyRevocations()
+	f.log.Info("the gateway's clients were reloaded", "file", path, "clients", len(f.clients))
 	return f.clients
+}
+
+// applyRevocations puts the configured clients in force, except those that were removed at another instance.
+func (f *clientsFile) applyRevocations() {
+	revoked := f.revocations.current()
+	valid := revoked.ValidClients(f.configured)
+	f.revoked, f.clients, f.digest = revoked.Count(), valid.Callers(), instances.DigestOfClients(valid.Clients)
+}
+
+// clientsDigest covers the clients in force. A gateway that is off has none.
+func (g *gatewayServer) clientsDigest() op.Digest {
+	if g.clients == nil {
+		return instances.DigestOfClients(nil)
+	}
+
+	g.clients.current()
+	g.clients.mu.Lock()
+	defer g.clients.mu.Unlock()
+	return g.clients.digest
 }

@@ -56,12 +56,13 @@ func (h *httpServer) start(ctx context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
+	h.tokens.configured = tokens
 	if files.Missing(c.TokensFile) {
 		s.opts.Log.Warn("tokens_file does not exist, so it lets no caller in; writ token create creates it", "file", c.TokensFile)
 	}
 
 	metricSources{s}.register()
-	conf := h.apiConfig(tokens)
+	conf := h.apiConfig(h.validTokens())
 	conf.Record.Origin.Version = "writ " + s.opts.Version
 	if conf.Record.Origin.Style, err = webpage.BaseStyle(); err != nil {
 		return err
@@ -178,7 +179,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			},
 			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.of(storyview.View{})),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLogWithEnd, Warnings: h.requesterWarnings,
-			ReadGuest: s.Host.ReadGuest, Refusals: refusalview.Reader(s.views.of(refusalview.View{})),
+			ReadGuest: s.Host.ReadGuest, Refusals: refusalview.Reader(s.views.of(refusalview.View{})), OtherGateways: s.instances.otherGateways,
 		},
 		Record: record.Config{
 			Events:         s.subscribed,
@@ -202,7 +203,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		Audience: s.Audience, Policy: s.policyInForce, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
 		Attention: s.attention, Simulated: c.Host.Simulated, Situation: s.StandingDesk.Situation, GuestFacts: s.guestFacts,
-		Unreachable: s.unreachable, FindGuest: s.findGuest,
+		Unreachable: s.unreachable, FindGuest: s.findGuest, Leads: s.instances.leads,
 		Ready: []httpapi.Check{
 			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
 			{Name: "disk", Test: s.checkDisks, Public: true},

@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -97,12 +98,15 @@ type Service struct {
 	releases         releases
 	userConfig       userConfig
 	vetoes           vetoes
+	revocations      revocationsWatch
+	instances        instancesWatch
 	background       background
 	alarms           *alarms
 	engineStopped    chan struct{} // closed once the engine has drained
 
 	reloading sync.Mutex // held from reading the policy file to putting it in force
 
+	tokensDigest        atomic.Pointer[op.Digest] // of the tokens in force
 	protectionCheckedAt atomic.Pointer[time.Time] // see look.unprotected
 	restoredAfter       sync.Map                  // the nonces of failed ops; see look.isRestored
 }
@@ -129,6 +133,7 @@ func (s *Service) parts() []part {
 		checkups{s},         // runs doctor's checks of the host
 		policyWatch{s},      // follows the policy that another instance puts in force
 		removalsWatch{s},    // follows the people whom another instance removes
+		&s.revocations,      // follows the tokens and clients that another instance revokes
 		&s.gateway,          // serves the API of Proxmox VE
 		&s.hostToken,        // warns before the API token expires
 		&s.notifier,         // records alarms, and sends notices and the collectors' events
@@ -137,6 +142,7 @@ func (s *Service) parts() []part {
 
 		// These read the state of all others.
 		&httpServer{service: s}, // the HTTP interface and the web page
+		&s.instances,            // reports this instance to the others, and follows their reports
 		&s.watch,                // turns what needs attention into notices
 	}
 }
@@ -147,6 +153,7 @@ func newService(o Options) *Service {
 	s.Failed, s.engineStopped = s.failed, make(chan struct{})
 	s.views.service, s.gateway.service, s.notifier.service, s.watch.service, s.userConfig.service = s, s, s, s, s
 	s.hostHealth.service, s.hostToken.service, s.nodeCertificates.service, s.releases.service, s.vetoes.service = s, s, s, s, s
+	s.revocations.service, s.instances.service = s, s
 	s.background.began = clock.System{}.Now()
 	s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
 	s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})

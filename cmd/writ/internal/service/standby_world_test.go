@@ -62,6 +62,8 @@ func newLeaderAndStandby(t *testing.T) (w *servicetest.World, standby *service.S
 // ownParts has what describes the instance itself or the moment of the call, by route. All else must be equal.
 var ownParts = map[string]*regexp.Regexp{
 	"/readyz":               regexp.MustCompile(`^\d+|"ready":\w+|"surveyed":"\w+"`),
+	"/leaderz":              regexp.MustCompile(`(?s).*`),
+	"/v1/activity":          regexp.MustCompile(`instance \w+ are missing`),
 	"/v1/recovery":          regexp.MustCompile(`"surveyed":\w+`),
 	"/v1/status":            regexp.MustCompile(`,\{"kind":"standby"[^}]*\}`),
 	"/v1/audit/changes":     regexp.MustCompile(`(?s)\n.*`), // each gateway keeps its own changes

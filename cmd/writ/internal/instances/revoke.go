@@ -1,0 +1,122 @@
+package instances
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// RevokeTokens removes the tokens with these names from the tokens file, and ends them at all other instances. It returns how
+// many the file had.
+func RevokeTokens(ctx context.Context, c *config.Config, now time.Time, names ...string) (found int, _ error) {
+	removed, err := removeTokens(c, func(t config.TokenEntry) bool { return slices.Contains(names, t.Name) })
+	if err != nil || len(removed) == 0 {
+		return 0, err
+	}
+
+	var revoked []op.CallerRevoked
+	for _, t := range removed {
+		revoked = append(revoked, op.CallerRevoked{Name: t.Name, Created: t.Created})
+	}
+	return len(removed), publish(ctx, c, c.TokensFile, revoked, now)
+}
+
+// RemoveClients is like RevokeTokens for the gateway's clients. It returns the credentials that it has removed.
+func RemoveClients(
+	ctx context.Context, c *config.Config, now time.Time, isRemoved func(config.GatewayClient) bool,
+) (credentials []string, _ error) {
+	removed, err := removeClients(c, isRemoved)
+	if err != nil || len(removed) == 0 {
+		return nil, err
+	}
+
+	var revoked []op.CallerRevoked
+	for _, g := range removed {
+		revoked = append(revoked, op.CallerRevoked{Name: g.Name, Credential: g.Credential, Created: g.Created})
+		credentials = append(credentials, g.Credential)
+	}
+	return credentials, publish(ctx, c, c.Serve.ProxmoxClientsFile, revoked, now)
+}
+
+// DropRevoked removes the entries that were revoked at other instances from this machine's files. Commands call it before they add
+// a caller: a new secret or link would otherwise join the revoked entry of its name, and never work.
+func DropRevoked(ctx context.Context, c *config.Config) error {
+	var revoked Revocations
+	_ = inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) (err error) { // adding a caller needs no database
+		revoked, err = revoked.Read(ctx, store)
+		return err
+	})
+	if revoked.Count() == 0 {
+		return nil
+	}
+
+	if c.TokensFile != "" {
+		if _, err := removeTokens(c, func(t config.TokenEntry) bool { return revoked.HasToken(t.Name, t.Created) }); err != nil {
+			return err
+		}
+	}
+	_, err := removeClients(c, revoked.hasClient)
+	return err
+}
+
+func removeTokens(c *config.Config, matches func(config.TokenEntry) bool) (removed []config.TokenEntry, _ error) {
+	err := c.ChangeTokens(func(file *config.TokensFile) (err error) {
+		removed, err = cut(&file.Tokens, matches)
+		return err
+	})
+	if errors.Is(err, errNoMatch) {
+		return nil, nil
+	}
+	return removed, err
+}
+
+func removeClients(c *config.Config, matches func(config.GatewayClient) bool) (removed []config.GatewayClient, _ error) {
+	err := c.ChangeGatewayClients(func(file *config.GatewayClients) (err error) {
+		removed, err = cut(&file.Clients, matches)
+		return err
+	})
+	if errors.Is(err, errNoMatch) {
+		return nil, nil
+	}
+	return removed, err
+}
+
+// errNoMatch leaves a file as it is.
+var errNoMatch = errors.New("no such entry")
+
+// cut removes the matching entries from a list, and returns them.
+func cut[E any](list *[]E, matches func(E) bool) ([]E, error) {
+	removed := slices.DeleteFunc(slices.Clone(*list), func(e E) bool { return !matches(e) })
+	if len(removed) == 0 {
+		return nil, errNoMatch
+	}
+	*list = slices.DeleteFunc(*list, matches)
+	return removed, nil
+}
+
+// publish records revocations for the other instances. The local file has changed before, so that a revocation never waits for
+// the database. If the command dies in between, the instances' digests differ, and the status says so.
+func publish(ctx context.Context, c *config.Config, file string, all []op.CallerRevoked, now time.Time) error {
+	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
+		stream := journal.NewAppender(store, op.RevocationsStream)
+		for _, e := range all {
+			e.Created, e.Instance, e.At = e.Created.UTC(), c.Instance, now.UTC()
+			if _, err := stream.Append(ctx, e.Name, op.TypeCallerRevoked, func(uint64) ([]byte, error) { return op.Marshal(e) }); err != nil {
+				return err
+			}
+		}
+		return journal.ConfirmOpen(ctx, store)
+	})
+	if err != nil {
+		return fmt.Errorf("the revocation is in force on this machine, but other instances don't have it yet: %w\n"+
+			"To finish, copy %s to each of them, or run this command there", err, file)
+	}
+	return nil
+}
