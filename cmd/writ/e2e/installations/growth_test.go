@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -42,7 +43,7 @@ func TestNothingGrowsWithTimeAlone(t *testing.T) {
 		instances  int
 		standby    bool
 		idleEvents float64 // the most in a day
-	}{{"embedded", 1, false, 49}, {"database", 2, false, 49}, {"standby", 2, true, 5000}} {
+	}{{"embedded", 1, false, 49}, {"database", 2, false, 49}, {"standby", 2, true, 5600}} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.instances > 1 {
 				slowtest.OnlyInLongRun(t)
@@ -51,6 +52,9 @@ func TestNothingGrowsWithTimeAlone(t *testing.T) {
 				if !c.standby {
 					w.stopAll()
 					w.start(w.at)
+				}
+				if !c.standby && c.instances > 1 {
+					clocktest.Pass(instances.ForgetAfter) // until then, the standby needs attention
 				}
 				w.wantLevel("idle", func() { clocktest.Pass(*period) }, usage{
 					events: c.idleEvents, disk: 100e3 + 1000*c.idleEvents, calls: 30 * 24 * 60,

@@ -99,7 +99,7 @@ type GatewayClients struct {
 type GatewayClient struct {
 	Name       string    `yaml:"name"`
 	Credential string    `yaml:"credential"` // user@realm, or user@realm!token
-	Created    time.Time `yaml:"created"`
+	Created    time.Time `yaml:"created"`    // not rounded, because a removal names it
 	// SHA256 and Secret make a token that only works at the gateway: the digest of the client's
 	// secret, and the secret that the host accepts.
 	SHA256 op.Digest `yaml:"sha256,omitempty"`
@@ -111,7 +111,7 @@ type GatewayClient struct {
 func NewGatewayToken(name, authID, secret string, now time.Time) (c GatewayClient, own string) {
 	own = uuid.NewString()
 	return GatewayClient{
-		Name: name, Credential: authID, Created: now.UTC().Truncate(time.Second), SHA256: op.DigestOf([]byte(own)), Secret: secret,
+		Name: name, Credential: authID, Created: now.UTC(), SHA256: op.DigestOf([]byte(own)), Secret: secret,
 	}, own
 }
 

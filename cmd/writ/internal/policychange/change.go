@@ -6,6 +6,7 @@ package policychange
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,8 @@ type Change struct {
 	inForce *gate.Policy      // nil if there is none, or if it is unknown
 	unknown error             // why the policy in force can't be read
 	service *apiclient.Client // nil unless it is running
-	shared  bool              // other instances may use the ledger
+	shared  bool              // standbys may need a copy of the file
+	leader  string            // the other instance that leads, if one is known
 
 	onDisk  []byte // the file as it was read or last written; nil if it is missing
 	isDraft bool   // the change builds on edits that aren't in force, and that the user hasn't agreed to
@@ -51,7 +53,10 @@ func Open(ctx context.Context, conf *config.Config, o Options) (*Change, error) 
 		return nil, files.ChangedError(c.Path)
 	}
 
-	c.service, c.shared = service, conf.Store.Remote()
+	if unknown == nil { // otherwise the ledger has just failed, and a retirement must not wait for it again
+		c.leader = findLeader(ctx, conf, service)
+	}
+	c.service, c.shared = service, conf.Store.Remote() && c.leader == ""
 	return c, nil
 }
 
@@ -180,7 +185,8 @@ func (c *Change) Apply(ctx context.Context) (serial uint64, err error) {
 		return 0, err
 	}
 	if serial, err = c.reload(ctx); err != nil {
-		return 0, fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", c.Path, err)
+		err = fmt.Errorf("%s has the change, but it is NOT in force: %w. Correct that, and run this command again", c.Path, err)
+		return 0, cmp.Or(c.CheckLeads(), err)
 	}
 	forgetRetired(c.Path)
 	return serial, nil

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -42,7 +42,8 @@ type gatewayClientView struct {
 }
 
 func viewGatewayClient(c config.GatewayClient) gatewayClientView {
-	return gatewayClientView{Name: c.Name, Credential: c.Credential, Created: c.Created.UTC(), GatewayOnly: c.Secret != ""}
+	created := c.Created.UTC().Truncate(time.Second)
+	return gatewayClientView{Name: c.Name, Credential: c.Credential, Created: created, GatewayOnly: c.Secret != ""}
 }
 
 type gatewayClientFlags struct {
@@ -123,6 +124,9 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	if err != nil {
 		return err
 	}
+	if err := instances.DropRevoked(ctx, c); err != nil {
+		return err
+	}
 	v, err := a.nameClient(ctx, c, f, name, plan != nil)
 	if err != nil {
 		return err
@@ -151,7 +155,7 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 func (a *app) nameClient(
 	ctx context.Context, c *config.Config, f gatewayClientFlags, name string, mayExist bool,
 ) (v gatewayClientView, err error) {
-	entry := config.GatewayClient{Name: name, Credential: f.credential, Created: a.Now().UTC().Truncate(time.Second)}
+	entry := config.GatewayClient{Name: name, Credential: f.credential, Created: a.Now().UTC()}
 	var own string // the secret that only works at the gateway
 	if f.secretFile != "" {
 		if err := files.CheckNew(f.out); err != nil {
@@ -273,7 +277,7 @@ func newGatewayClientRemoveCmd(a *app) *cobra.Command {
 		Use: "remove NAME", Short: "Take a client's name away, and the tokens made for it",
 		Long: `Removes a name from all its credentials, or from one. A token that only worked at the gateway no
 longer works. Other credentials keep working without a name; to lock a client out, remove its
-token from the host.`,
+token from the host. Instances that share the ledger follow within ten seconds.`,
 		Args: console.OneArg("the client's name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.removeGatewayClient(cmd.Context(), f, args[0]) },
 	}
@@ -299,21 +303,12 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 		}
 	}
 
-	removed := []string{}
-	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
-		file.Clients = slices.DeleteFunc(file.Clients, func(g config.GatewayClient) bool {
-			if isRemoved(g) {
-				removed = append(removed, g.Credential)
-			}
-			return isRemoved(g)
-		})
-		if len(removed) == 0 {
-			return fmt.Errorf("no such client is in %s; writ gateway client ls lists them", c.Serve.ProxmoxClientsFile)
-		}
-		return nil
-	})
+	removed, err := instances.RemoveClients(ctx, c, a.Now(), isRemoved)
 	if err != nil {
 		return err
+	}
+	if len(removed) == 0 {
+		return fmt.Errorf("no such client is in %s; writ gateway client ls lists them", c.Serve.ProxmoxClientsFile)
 	}
 
 	return a.Show(map[string]any{"removed": name, "credentials": removed}, func(w io.Writer) {

@@ -92,6 +92,9 @@ func (a *app) planCleanup(ctx context.Context, c *config.Config, f cleanupFlags,
 	}
 
 	change, err := policychange.Open(ctx, c, f.policy)
+	if err == nil {
+		change.WarnAtStandby(a.Console)
+	}
 	if err == nil && change.Service() == nil {
 		err = errors.New("a standing order needs the running service: start it, and run this command as root on its machine")
 	}

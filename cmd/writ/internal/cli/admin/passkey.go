@@ -62,6 +62,7 @@ func (a *app) confirmPasskey(ctx context.Context, path string, o policychange.Op
 	if err != nil {
 		return err
 	}
+	change.WarnAtStandby(a.Console)
 	change.Effect(ctx, a.Now()).Print(a.Err)
 	if err := change.AgreeToDraft(ctx, a.Console, true); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -162,6 +163,9 @@ func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error 
 		return console.Usagef("--scope: %v", err)
 	}
 
+	if err := instances.DropRevoked(ctx, c); err != nil {
+		return err
+	}
 	if f.web {
 		return a.createLink(ctx, f, c, entry)
 	}
@@ -293,23 +297,21 @@ func newTokenRevokeCmd(a *app) *cobra.Command {
 		Use: "revoke NAME", Short: "Revoke a caller's token", Args: console.OneArg("the caller's name"),
 		Long: `Revokes a caller's token and signs out all of the caller's browsers. Passkeys that the person has
 now can't sign in again, even after a new link. They can still approve: to retire a lost device,
-run writ people revoke. Without any tokens, the service only accepts client certificates.`,
-		RunE: func(_ *cobra.Command, args []string) error {
+run writ people revoke. Without any tokens, the service only accepts client certificates.
+
+Instances that share the ledger refuse the token within ten seconds.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := config.LoadWithTokensFile(f.config)
 			if err != nil {
 				return err
 			}
 
-			err = c.ChangeTokens(func(file *config.TokensFile) error {
-				i := slices.IndexFunc(file.Tokens, func(t config.TokenEntry) bool { return t.Name == args[0] })
-				if i < 0 {
-					return fmt.Errorf("no token of %s is in %s; writ token ls lists them", args[0], c.TokensFile)
-				}
-				file.Tokens = slices.Delete(file.Tokens, i, i+1)
-				return nil
-			})
+			found, err := instances.RevokeTokens(cmd.Context(), c, a.Now(), args[0])
 			if err != nil {
 				return err
+			}
+			if found == 0 {
+				return fmt.Errorf("no token of %s is in %s; writ token ls lists them", args[0], c.TokensFile)
 			}
 
 			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
@@ -129,6 +130,7 @@ func (a *app) openChange(ctx context.Context, f changeFlags, person string) (c *
 	if c.policy, err = openPolicy(ctx, c.conf, f.policy); err != nil {
 		return nil, err
 	}
+	c.policy.WarnAtStandby(a.Console)
 	c.result.Person = c.policy.spellingOf(person)
 	return c, errors.Join(c.policy.Check(), policychange.CheckWritable(c.policy.Path))
 }
@@ -277,7 +279,7 @@ func (c *personChange) apply(ctx context.Context) error {
 	if err := c.policy.Write(); err != nil {
 		return err
 	}
-	tokensErr := c.revokeTokens()
+	tokensErr := c.revokeTokens(ctx)
 	serial, err := c.policy.Apply(ctx)
 	if err := errors.Join(tokensErr, err); err != nil {
 		return err
@@ -304,14 +306,10 @@ func (c *personChange) preview(ctx context.Context) {
 	r.Warnings = append(r.Warnings, r.Unmet...)
 }
 
-func (c *personChange) revokeTokens() error {
+func (c *personChange) revokeTokens(ctx context.Context) error {
 	if len(c.result.RevokedTokens) == 0 {
 		return nil
 	}
-	return c.conf.ChangeTokens(func(file *config.TokensFile) error {
-		file.Tokens = slices.DeleteFunc(file.Tokens, func(t config.TokenEntry) bool {
-			return slices.Contains(c.result.RevokedTokens, t.Name)
-		})
-		return nil
-	})
+	_, err := instances.RevokeTokens(ctx, c.conf, c.Now(), c.result.RevokedTokens...)
+	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/ownerrole"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/standingpreset"
@@ -199,10 +200,14 @@ func (a *app) openEnrolment(ctx context.Context, f inviteFlags, person string) (
 	if e.policy, err = openPolicy(ctx, e.conf, f.policy); err != nil {
 		return e, err
 	}
+	e.policy.WarnAtStandby(a.Console)
 	if err := errors.Join(e.policy.Check(), policychange.CheckWritable(e.policy.Path)); err != nil {
 		return e, err
 	}
 	e.person = e.policy.spellingOf(person)
+	if err := instances.DropRevoked(ctx, e.conf); err != nil {
+		return e, err
+	}
 	if err := e.checkCaller(); err != nil {
 		return e, err
 	}

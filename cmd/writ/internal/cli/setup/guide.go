@@ -92,6 +92,7 @@ func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, 
 	if g.policy, err = openPolicy(ctx, c, f.policy); err != nil {
 		return err
 	}
+	g.policy.WarnAtStandby(a.Console)
 
 	g.fresh = g.policy.isEmpty()
 	g.brief = g.fresh && g.asks
@@ -131,11 +132,7 @@ func (g *guide) run(ctx context.Context) (err error) {
 	}
 	g.login.leave()
 
-	if changed {
-		if err := g.bringUp(ctx, &r); err != nil {
-			return err
-		}
-	} else if err := g.diagnose(ctx); err != nil {
+	if err := g.putInForce(ctx, &r, changed); err != nil {
 		return err
 	}
 
@@ -167,6 +164,23 @@ func (g *guide) run(ctx context.Context) (err error) {
 	}
 	r.Page, r.Warnings = g.conf.Serve.LinkedPage(), slices.Concat(g.warnings, ignored)
 	return g.ShowCheck(r, len(g.warnings) == 0, func(w io.Writer) { g.printSummary(w, r, changed) })
+}
+
+// putInForce applies the changes, and checks the result.
+func (g *guide) putInForce(ctx context.Context, r *setupResult, changed bool) error {
+	inForce := g.policy.InForce()
+	changesPolicy := inForce != nil && !g.policy.Document().SameAs(inForce.Document())
+	if err := g.policy.CheckLeads(); err != nil && changesPolicy {
+		g.warn("%v", err)
+		if g.reloads {
+			return nil // nothing else has changed
+		}
+	}
+
+	if changed {
+		return g.bringUp(ctx, r)
+	}
+	return g.diagnose(ctx)
 }
 
 // needsManualStart reports whether the user has to start or restart the service.
@@ -304,6 +318,7 @@ func (g *guide) change(ctx context.Context, r *setupResult) (changed bool, err e
 	if err := p.host.takeAll(ctx, g.conf.Host.Proxmox, p.steps); err != nil {
 		return false, err
 	}
+	g.sayWhatToCopy(g.conf, p.steps)
 	if p.makesGuest {
 		if r.Guest, err = g.makeFirstGuest(ctx, p.host); err != nil {
 			return false, err

@@ -148,7 +148,11 @@ func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSessio
 		a.Say("The host has all users, roles and rights that the service needs.")
 		return nil
 	}
-	return a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes)
+	if err := a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes); err != nil {
+		return err
+	}
+	a.sayWhatToCopy(c, steps)
+	return nil
 }
 
 // hostSteps returns the changes that give the service exactly the rights that a policy needs. Only wipeRights changes
@@ -182,6 +186,9 @@ func (a *app) hostSteps(
 		a.Say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
 	}
 
+	if err := a.checkSecretsAreLost(ctx, c, have); err != nil {
+		return nil, err
+	}
 	steps, err := lostToken(c.Host.Proxmox, have)
 	if err != nil {
 		return nil, err

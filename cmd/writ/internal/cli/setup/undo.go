@@ -23,7 +23,8 @@ import (
 )
 
 // undo removes what setup made on the host for this ledger: users, tokens, roles, and the guest for the first order. It
-// holds the ledger meanwhile, so that no service can start an operation that would need them.
+// holds the ledger meanwhile, so that no service can start an operation that would need them. A database can't be held, so there
+// it checks that no other instance is running.
 func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	login := &hostLogin{app: a, f: f}
 	defer login.leave()
@@ -35,6 +36,9 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	}
 	c, err := config.Load(f.config, os.Environ())
 	if err != nil {
+		return err
+	}
+	if err := a.checkUndoIsAlone(ctx, c); err != nil {
 		return err
 	}
 	running := isRunning(ctx, c)
