@@ -81,6 +81,8 @@ type Config struct {
 	Ready []Check
 	// Leads reports whether this instance is the leader; nil disables its route. It must return at once.
 	Leads func() bool
+	// Instance is this instance's name; optional.
+	Instance string
 	// Attention returns what needs attention; nil disables its route.
 	Attention func(ctx context.Context) []attention.Entry
 	// Simulated makes the status say that the cluster isn't real.

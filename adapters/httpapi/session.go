@@ -27,6 +27,7 @@ type Session struct {
 	ProxmoxURL string        `json:"proxmox_url,omitempty" doc:"The URL of the Proxmox VE web interface."`
 	RecycleBin bool          `json:"recycle_bin,omitzero" doc:"The policy uses the recycle bin (undo), or the bin holds guests."`
 	Tokenless  bool          `json:"tokenless,omitzero" doc:"Only on the socket: the service was started without tokens, so it lets in every local user."`
+	Instance   string        `json:"instance,omitempty" doc:"Only on the socket: the name of this instance of the service."`
 }
 
 type sessionOutput struct{ Body Session }
@@ -170,6 +171,9 @@ func (a *API) session(ctx context.Context, c route.Caller) Session {
 		Audience: a.cfg.Audience, Ledger: string(a.cfg.Ledger.LedgerID()), URL: a.cfg.Callers.URL, ProxmoxURL: a.cfg.ProxmoxURL,
 		RecycleBin: a.cfg.Requests != nil && a.cfg.Requests.UsesBin(ctx),
 		Tokenless:  c.By == route.BySocket && !a.Callers.Identified(),
+	}
+	if c.By == route.BySocket {
+		s.Instance = a.cfg.Instance
 	}
 	if !c.Until.IsZero() {
 		s.Until = c.Until.UTC()

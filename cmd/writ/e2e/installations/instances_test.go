@@ -362,6 +362,16 @@ func TestSetupAtStandbySaysThatPolicyIsNotInForce(t *testing.T) {
 	})
 }
 
+func TestCommandsRecognizeServiceThatHasAnotherName(t *testing.T) {
+	inOwnProcess(t, 2, func(w *world) {
+		one, two := w.pair()
+		w.stop(two, grace)
+		w.T.Setenv("WRIT_INSTANCE", "shell")
+		w.wantAt(one, "setup --recycle-bin 30d"+asAdmin, true, "The policy is in force")
+		w.wantAt(one, "setup --undo"+asAdmin, true, "Changed.")
+	})
+}
+
 func TestListOfChangesSaysWhoseItLacks(t *testing.T) {
 	inOwnProcess(t, 2, func(w *world) {
 		_, two := w.pair()

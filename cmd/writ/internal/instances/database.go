@@ -34,23 +34,23 @@ func inDatabase(ctx context.Context, c *config.Config, use func(context.Context,
 	return use(ctx, store)
 }
 
-// OtherLeader returns the name of the leader on record. It is empty if there is none, or if it is the configured instance.
-func OtherLeader(ctx context.Context, c *config.Config) (name string, _ error) {
+// OtherLeader returns the name of the leader on record. It is empty if there is none, or if it is the instance own.
+func OtherLeader(ctx context.Context, c *config.Config, own string) (name string, _ error) {
 	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) (err error) {
 		name, err = leader.OnRecord(ctx, store, c.Agent)
 		return err
 	})
-	if name == c.Instance {
+	if name == own {
 		return "", err
 	}
 	return name, err
 }
 
-// OthersRunning names the instances that are running, apart from the configured one.
+// OthersRunning names the instances that are running, apart from own.
 //
 // The leader counts even without a recent report, because it makes none while it is alone, or if it is of an older version. So a
 // leader that has crashed counts until another instance takes over.
-func OthersRunning(ctx context.Context, c *config.Config, now time.Time) (names []string, _ error) {
+func OthersRunning(ctx context.Context, c *config.Config, own string, now time.Time) (names []string, _ error) {
 	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
 		leading, err := leader.OnRecord(ctx, store, c.Agent)
 		if err != nil {
@@ -66,7 +66,7 @@ func OthersRunning(ctx context.Context, c *config.Config, now time.Time) (names 
 		return nil
 	})
 
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == c.Instance })
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == own })
 	slices.Sort(names)
 	return slices.Compact(names), err
 }

@@ -54,7 +54,7 @@ func Open(ctx context.Context, conf *config.Config, o Options) (*Change, error) 
 	}
 
 	if unknown == nil { // otherwise the ledger has just failed, and a retirement must not wait for it again
-		c.leader = findLeader(ctx, conf, service)
+		c.leader = findLeader(ctx, conf)
 	}
 	c.service, c.shared = service, conf.Store.Remote() && c.leader == ""
 	return c, nil

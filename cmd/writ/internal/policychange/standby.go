@@ -10,20 +10,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 )
 
-// findLeader returns the other instance that leads, or "" if none is known. service may be nil.
-func findLeader(ctx context.Context, c *config.Config, service *apiclient.Client) string {
-	if !c.Store.Remote() {
-		return ""
-	}
-
-	// The service comes first, because its environment may give it another name than this command sees.
-	asking, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	if service != nil && service.Get(asking, "/leaderz", nil) == nil {
-		return ""
-	}
-
-	leader, _ := instances.OtherLeader(ctx, c) // a standby refuses the reload anyway
+// findLeader returns the other instance that leads, or "" if none is known.
+func findLeader(ctx context.Context, c *config.Config) string {
+	leader, _ := instances.OtherLeader(ctx, c, apiclient.OwnInstance(ctx, c)) // a standby refuses the reload anyway
 	return leader
 }
 

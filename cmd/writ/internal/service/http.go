@@ -203,7 +203,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 		Audience: s.Audience, Policy: s.policyInForce, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
 		Attention: s.attention, Simulated: c.Host.Simulated, Situation: s.StandingDesk.Situation, GuestFacts: s.guestFacts,
-		Unreachable: s.unreachable, FindGuest: s.findGuest, Leads: s.instances.leads,
+		Unreachable: s.unreachable, FindGuest: s.findGuest, Leads: s.instances.leads, Instance: c.Instance,
 		Ready: []httpapi.Check{
 			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
 			{Name: "disk", Test: s.checkDisks, Public: true},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/instances"
@@ -16,7 +17,7 @@ import (
 
 // checkAlone returns an error unless the ledger shows that no other instance is running. advice ends the error if one is.
 func (a *app) checkAlone(ctx context.Context, c *config.Config, advice string) error {
-	others, err := instances.OthersRunning(ctx, c, a.Now())
+	others, err := instances.OthersRunning(ctx, c, apiclient.OwnInstance(ctx, c), a.Now())
 	switch {
 	case err != nil:
 		return fmt.Errorf("the ledger doesn't show whether another instance needs writ's users and token on the host: %w", err)
