@@ -199,7 +199,9 @@ func TestStartAndCommandsDoNotSearchOldEvents(t *testing.T) {
 		w.start(w.at)
 		clocktest.Pass(time.Minute)
 		wantFew("the start")
-		for _, command := range []string{"status", "people", "bin", "ops ls", "requests", "standing ls", "token ls"} {
+		w.wantAt(w.at, "status", false, "Instance two has been stopped")
+		wantFew("writ status")
+		for _, command := range []string{"people", "bin", "ops ls", "requests", "standing ls", "token ls"} {
 			w.mustRun(command)
 			wantFew("writ " + command)
 		}

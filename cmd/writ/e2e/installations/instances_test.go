@@ -368,7 +368,7 @@ func TestCommandsRecognizeServiceThatHasAnotherName(t *testing.T) {
 		w.stop(two, grace)
 		w.T.Setenv("WRIT_INSTANCE", "shell")
 		w.wantAt(one, "setup --recycle-bin 30d"+asAdmin, true, "The policy is in force")
-		w.wantAt(one, "setup --undo"+asAdmin, true, "Changed.")
+		w.wantAt(one, "setup --undo"+asAdmin, false, "clients of the gateway") // the first of its two runs
 	})
 }
 
