@@ -181,6 +181,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 			Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		},
 		Releases: hostversion.NewBook(s.store, clocktest.Clock{}),
+		Leads:    func() bool { return true },
 		Callers: route.AuthConfig{
 			SignIns:  signin.NewBook(s.store, clocktest.Clock{}, "i-1"),
 			Passkeys: signin.NewPasskeys(s.store, clocktest.Clock{}, "i-1", "lab/"+string(ledgerID)),
