@@ -86,10 +86,10 @@ func (i *instancesWatch) state(ctx context.Context) instances.State {
 	return state
 }
 
-// refreshHost checks the host more often than a single instance does, because the result decides which instance leads.
+// refreshHost keeps the host's health recent while it may decide which instance leads. Its checks replace those of hostHealth.
 func (i *instancesWatch) refreshHost(ctx context.Context) {
 	view, now := i.view(), clock.System{}.Now()
-	interval := i.service.opts.Config.Store.LeaderLease()
+	interval := hostHealthEvery
 	if view.AnyLacksHost(now) {
 		interval = outageCheckEvery
 	}
