@@ -171,7 +171,8 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 			seen.Volume.Content, in.Class)
 	case class.VolumeNotUsed:
 		return failIf(len(seen.Volume.Users) > 0, "target.volume",
-			"it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
+			"it is in use by %s; take it away there first, but only if it is not needed there%s",
+			list(seen.Volume.Users), adviceForFile(seen.Volume.Content))
 	case class.BackupUnprotected:
 		return failIf(seen.Volume.Protected, op.FieldProtection, "the backup is protected; take the protection away first")
 	case class.OwnerUnprotected:
@@ -282,4 +283,12 @@ func missingVolumes(seen op.Observed) string {
 		return ""
 	}
 	return fmt.Sprintf("%s is missing on node %s", list(seen.Disks.Missing), seen.Node)
+}
+
+// adviceForFile names the policy's rule that lets tools replace a file in use. It is empty for disks and backups.
+func adviceForFile(content string) string {
+	if !slices.Contains([]string{"iso", "vztmpl", "import", "snippets"}, content) {
+		return ""
+	}
+	return ", or let tools replace such files: add a rule for the topic files to without_approval in the policy"
 }

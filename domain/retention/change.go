@@ -154,6 +154,13 @@ func (ch Change) repoints() bool {
 	return ch.Old != nil && isForBackups && ch.Old.location() != ch.New.location()
 }
 
+// MovesContent reports whether a storage gets a new entry in content-dirs. That folder may hold disks or backups, which an upload
+// would then replace.
+func (ch Change) MovesContent() bool {
+	old := ch.Old.list("content-dirs")
+	return slices.ContainsFunc(ch.New.list("content-dirs"), func(entry string) bool { return !slices.Contains(old, entry) })
+}
+
 // SwitchesOn reports whether the change makes an existing job run again.
 func (ch Change) SwitchesOn() bool { return ch.Old != nil && !ch.Old.runs() && ch.New.runs() }
 

@@ -15,6 +15,8 @@ import (
 
 func TestShellsAndStopsAreSeparateAnswers(t *testing.T) {
 	p := defaultPolicy(t, allGuests)
+	const files = "{classes: [host-call], on: {topics: [files]}}"
+	p.Add(files, "without_approval")
 	ownerrole.SetShellsPass(p.Change, true)
 	for _, step := range []struct {
 		change        func()
@@ -29,6 +31,9 @@ func TestShellsAndStopsAreSeparateAnswers(t *testing.T) {
 		must(t, p.Check())
 		if ownerrole.ShellsPass(p.Change) != step.shells || p.stopNeedsApproval() == step.stops {
 			t.Fatalf("want shells: %t, stops: %t in\n%s", step.shells, step.stops, p.Text)
+		}
+		if !strings.Contains(p.Text, files) {
+			t.Fatalf("the rule for files is gone from\n%s", p.Text)
 		}
 	}
 }

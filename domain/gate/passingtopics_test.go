@@ -61,3 +61,37 @@ func TestMissingTopics(t *testing.T) {
 		t.Errorf("got %v, want %v", got, all[:1])
 	}
 }
+
+func TestRulesForFilesAndShellsAreApart(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []class.Topic{class.Shell, class.Files} {
+		doc := withShellRule(gate.Only{Nodes: []string{"pve1"}}, topic)
+		p, err := gate.Compile(doc, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		isShell, rule := topic == class.Shell, doc.WithoutApproval[0]
+		if p.ShellPasses("pve1") != isShell || p.FilesPass("pve1") == isShell || p.FilesPass("pve2") {
+			t.Errorf("%s: shells pass: %t, files pass: %t", topic, p.ShellPasses("pve1"), p.FilesPass("pve1"))
+		}
+		if rule.IsForShells() != isShell || rule.StopsGuests() {
+			t.Errorf("%s: it is for shells: %t, and for stops: %t", topic, rule.IsForShells(), rule.StopsGuests())
+		}
+	}
+}
+
+func TestFilesNeedsItsOwnRuleOutsideRoles(t *testing.T) {
+	t.Parallel()
+	for want, doc := range map[string]gate.PolicyDocument{
+		"files needs a rule of its own": withShellRule(gate.Only{}, class.Shell, class.Files),
+		"is only for without_approval":  documentWith(callRule(class.Files)),
+	} {
+		if _, err := gate.Compile(doc, 1); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if slices.Contains(document().MissingTopics(), class.Files) {
+		t.Error("files counts as a missing topic")
+	}
+}
