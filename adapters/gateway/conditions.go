@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -54,13 +53,9 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		// The name of an unused disk may stand for another volume by now.
 		ReplyError(w, c.Format, http.StatusInternalServerError, checksumMismatch, nil)
 		return
-	case removesDisk(c, l.Seen.Volume):
-		v.Intent = op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: l.Seen.Node, Volume: l.Seen.Volume.ID}}
-		g.order(w, r, c, v)
-		return
 	default:
 		v.Why = g.whyUnmet(r, l, why.String())
-		g.refuse(w, r, c, v)
+		g.askOrRefuse(w, r, c, v, l.Seen)
 		return
 	}
 
@@ -93,18 +88,6 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 
 // checksumMismatch is the host's error for a call whose digest is outdated.
 const checksumMismatch = "checksum mismatch (file change by other user?)"
-
-// removesDisk reports whether a call only removes one unused disk. Such a call can become an op.
-func removesDisk(c call.Call, disk *op.VolumeSeen) bool {
-	for name := range c.Params {
-		if !slices.Contains([]string{"delete", "digest", "background_delay", "force", "skiplock"}, name) {
-			return false
-		}
-	}
-	return disk != nil && len(disk.Users) == 0 && unusedDisk.MatchString(c.Params.Get("delete"))
-}
-
-var unusedDisk = regexp.MustCompile(`^unused[0-9]+$`)
 
 // forwardRemoval lets a client remove its own protection or disks. This is recorded before the request is sent. So even if the
 // answer is lost, a later protection or disk of that name doesn't count as the client's.

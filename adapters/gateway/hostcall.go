@@ -80,7 +80,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	case err == nil:
 		ReplyData(w, c.Format, nil) // a concurrent repetition has run it
 	case waits:
-		ReplyError(withoutRefusalHook(w), c.Format, http.StatusBadRequest, err.Error(), nil)
+		ReplyError(withoutRefusalHook(w), c.Format, http.StatusBadRequest, err.Error()+meanwhile(in), nil)
 	case errors.Is(err, orders.ErrNoGuest):
 		g.replyGuestMissing(w, r, c, in.Target)
 	case no:
@@ -88,6 +88,15 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	default:
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	}
+}
+
+// meanwhile returns a sentence on what is amiss while a host-call waits; empty if nothing is.
+func meanwhile(in op.Intent) string {
+	c, err := in.Params.ParseCall()
+	if err != nil || !c.Old.Has(op.OldMeanwhile) {
+		return ""
+	}
+	return ". Until then, " + c.Old.Get(op.OldMeanwhile)
 }
 
 // A lentCredential is the host.Caller of one repeated call.

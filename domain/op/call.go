@@ -30,6 +30,8 @@ const (
 	OldContainers = "running-containers" // the VMIDs that a bulk migration restarts
 	OldRetention  = "storage-prune-backups"
 	OldAtRisk     = "backups-at-risk" // those that a backup may prune
+	OldMeanwhile  = "meanwhile"       // what is amiss until the call has run, for people
+	OldAlsoAtRisk = "also-at-risk"    // what the call can lose besides its topic's losses, for people
 )
 
 // MaxCallForm limits the encoded parameters of a host-call, and its old values.

@@ -2,6 +2,7 @@ package call
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -43,8 +44,31 @@ func changesPool(m matched) Verdict {
 		if err != nil {
 			return Verdict{}, err
 		}
-		return m.judgeAddedGuests(h, cluster.Join(pool, strings.Join(m.Params["vms"], ","))), nil
+
+		v := m.judgeAddedGuests(h, cluster.Join(pool, m.Params.Get("vms")))
+		if guests := m.withoutJob(cluster); guests != "" {
+			v = v.noting(op.OldMeanwhile, "no backup job covers "+guests)
+		}
+		return v, nil
 	})
+}
+
+// withoutJob names the guests of a pool's call that no job backs up; empty if there are none. Terraform takes a guest out of its old
+// pool first, so declining the call isn't the safe choice that it seems to be.
+func (m matched) withoutJob(cluster retention.Cluster) string {
+	vmids := slices.DeleteFunc(m.list("vms"), func(text string) bool {
+		id, err := vmid(text)
+		return err != nil || len(cluster.Runs(id)) > 0
+	})
+	switch {
+	case len(vmids) == 0:
+		return ""
+	case len(vmids) == 1:
+		return "guest " + vmids[0]
+	case len(vmids) > mostNames:
+		return fmt.Sprintf("%d of these guests", len(vmids))
+	}
+	return "guests " + strings.Join(vmids, ", ")
 }
 
 // judgeAddedGuests lets guests join a job that prunes only if they provably have no backups on its storage.

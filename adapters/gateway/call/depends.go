@@ -53,6 +53,7 @@ func (m matched) depends(judge func(Host) (Verdict, error)) Verdict {
 	v := refuse("it depends on what the call changes")
 	v.Depends = func(h Host) (Verdict, error) {
 		final, err := judge(h)
+		final.hasRead = true
 		return m.checked(final), err
 	}
 	return v

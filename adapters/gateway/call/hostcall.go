@@ -61,6 +61,14 @@ func (m matched) hostCall(restarted ...int) Verdict {
 	return Verdict{Kind: Orders, Intent: in}
 }
 
+// noting adds a fact to the old values of a host-call, which people read and sign. It changes no other verdict.
+func (v Verdict) noting(name, fact string) Verdict {
+	if v.Kind == Orders {
+		v.Intent.Params.Old = url.Values{name: {fact}}.Encode()
+	}
+	return v
+}
+
 // adviceForSecret says how to split a call that needs approval and has a secret. The host tests the password of a new storage, so
 // that can't follow later.
 func (m matched) adviceForSecret() string {

@@ -83,8 +83,39 @@ func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 	if g.State != bin.StateDestroying && seen.Found {
 		advice = fmt.Sprintf("If you still need it, keep it: writ keep %d. If not, %s", vmid, strings.ToLower(advice[:1])+advice[1:])
 	}
+	if clones := d.removedClones(ctx, by, seen); clones != "" {
+		advice += ". It first waits for its removed clones, which are in the recycle bin, too. To request their destroy now: " + clones
+	}
+
 	// Some tools show only the beginning of an error, so the link comes before the state.
 	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), advice, stateOf(r, by))
+}
+
+// mostClones limits the clones that a refusal names.
+const mostClones = 5
+
+// removedClones returns the commands that destroy a template's linked clones in the recycle bin; empty if it has none. The tool that has
+// removed them can't see them.
+func (d *Desk) removedClones(ctx context.Context, by Caller, template op.Observed) string {
+	if len(template.Clones) == 0 || d.cfg.Recycled == nil {
+		return ""
+	}
+	recycled, _ := d.cfg.Recycled(ctx) // without it, the refusal only lacks this hint
+
+	var commands []string
+	for _, volume := range template.Clones {
+		vmid := op.Target{Volume: volume}.Owner()
+		g, command := recycled[vmid], fmt.Sprint("writ bin destroy ", vmid)
+		mayKnow := g != nil && (g.RemovedBy == by.Client || !by.isLimited())
+		if mayKnow && g.Removed() && !slices.Contains(commands, command) {
+			commands = append(commands, command)
+		}
+	}
+
+	if more := len(commands) - mostClones; more > 0 {
+		commands = append(commands[:mostClones], fmt.Sprintf("and so on for %d more (writ bin ls)", more))
+	}
+	return strings.Join(commands, "; ")
 }
 
 // askToDestroyNow asks people once, however often the client repeats its call. It returns what the client's owner can do.

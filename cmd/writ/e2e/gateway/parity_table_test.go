@@ -156,9 +156,11 @@ var diskRefusals = []refusal{
 		says: `leave it out, and the source stays`,
 	},
 	{
-		call: "Copying a volume, or adding an LVM storage with a base volume", why: "It can overwrite a volume", instead: atTheHost,
-		says: `(could|would) overwrite`,
+		call: "Copying a volume to an unusual name, or on a storage that isn't a directory, Btrfs, LVM, LVM-thin or local ZFS",
+		why:  "After a failed copy, the host removes whatever the name leads to", says: `could overwrite`,
+		instead: "Choose a name like `vm-100-copy`, or do it at the host",
 	},
+	{call: "Adding an LVM storage with a base volume", why: "It overwrites that volume", instead: atTheHost, says: `would overwrite`},
 	{
 		call: "Wiping a pool that is in use or has a storage", why: "A guest or storage would break",
 		instead: "Remove the storage first, or with the pool", says: `storages are defined on it`,
