@@ -45,10 +45,29 @@ const nodes = children => children.flat(Infinity).filter(c => c !== undefined &&
 // renew replaces the children of an element and keeps what is the same, so that focus, selection,
 // scroll position and typed text survive, and nothing flickers.
 export function renew(place, ...children) {
-  const focused = document.activeElement;
+  const focused = document.activeElement === document.body ? busyButton : document.activeElement;
+  const hadFocus = place.contains(focused);
   renewChildren(place, nodes(children));
-  // An element that was moved has lost the focus.
-  if (focused !== document.activeElement && focused?.isConnected && place.contains(focused)) focused.focus({ preventScroll: true });
+  if (!hadFocus || !(focused instanceof HTMLElement)) return;
+
+  busyButton = focused.isConnected && focused.matches(':disabled') ? focused : null;
+  if (!focused.isConnected) focusResult(place);
+  else if (focused !== document.activeElement) focused.focus({ preventScroll: true }); // it was moved, or is enabled again
+}
+
+/** @type {Element | null} The button that lost the focus because it is disabled during its action. */
+let busyButton = null;
+
+/**
+ * focusResult moves the focus from a control that is gone to the message about its action, or else to the headline. Otherwise
+ * people who use the keyboard would have to begin at the top of the page again.
+ * @param {Element} place
+ */
+function focusResult(place) {
+  const result = place.querySelector('p[role=status]:not([hidden], :empty)') ?? place.querySelector('h1');
+  if (!(result instanceof HTMLElement)) return;
+  result.tabIndex = -1;
+  result.focus({ preventScroll: true });
 }
 
 function renewChildren(place, wanted) {
@@ -84,8 +103,9 @@ function become(old, want) {
   }
   for (const { name, value } of want.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   for (const { name } of [...old.attributes]) {
-    // The reader decides whether details are open.
-    if (!want.hasAttribute(name) && name !== 'open') old.removeAttribute(name);
+    // The reader decides whether details are open. Without its tabindex, a headline or message would lose the focus.
+    const stays = name === 'open' || (name === 'tabindex' && old === document.activeElement);
+    if (!want.hasAttribute(name) && !stays) old.removeAttribute(name);
   }
   for (const name of Object.keys({ ...old.listeners, ...want.listeners })) old[name] = want.listeners?.[name] ?? null;
   old.listeners = want.listeners;

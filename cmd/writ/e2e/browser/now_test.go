@@ -231,6 +231,18 @@ func TestTheKeyboardIsEnough(t *testing.T) {
 	has("heading", "No matches for “107”")
 }
 
+// After an action, the focus is on its result, although the button is gone.
+func TestFocusMovesToResult(t *testing.T) {
+	s := startSiteWithTerminal(t, "alice")
+	alice := s.signsIn("alice")
+	alice.open("/" + alice.asksWhy(105, "OPS-123"))
+	alice.clicks("Decline")
+	alice.until("is on the button that declines", `() => document.activeElement.innerText === 'Decline for good'`)
+	alice.do("press a key", pressEnter)
+	alice.sees("declined")
+	alice.until("is on the result", `() => document.activeElement.tagName === 'H1' && document.activeElement.innerText.includes('declined')`)
+}
+
 // With only the request scope, people see their own requests, and the page says so.
 func TestRequestScopeAlone(t *testing.T) {
 	s := startSiteWithTerminal(t, "alice")
