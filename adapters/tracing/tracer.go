@@ -72,8 +72,8 @@ func New(c Config) (*Tracer, error) {
 		return nil, err
 	}
 
-	// Set every option explicitly, so that no environment variable (OTEL_EXPORTER_OTLP_...) has
-	// an effect.
+	// Set these options explicitly, so that no environment variable (OTEL_EXPORTER_OTLP_...) can
+	// send spans elsewhere.
 	exporter, err := otlptracehttp.New(context.Background(),
 		otlptracehttp.WithEndpointURL(target.String()),
 		otlptracehttp.WithHeaders(nil), // the client sets them

@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// A Tracing configures traces of operations. The OTEL_ variables of OpenTelemetry have no effect.
+// A Tracing configures traces of operations. The OTEL_ variables of OpenTelemetry override none of it.
 type Tracing struct {
 	// Endpoint is an OpenTelemetry collector that accepts OTLP over HTTP, such as
 	// http://127.0.0.1:4318. Without it, there are no traces.
