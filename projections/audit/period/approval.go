@@ -19,7 +19,7 @@ const (
 	TwoSignatures Proof = "two-signatures"
 	// RecordedRequest: the service took the request from one person of the policy, and another one signed.
 	RecordedRequest Proof = "request"
-	// NamedRequester: one person signed, and the requester is only a claim: a name in a signed file, or after --as.
+	// NamedRequester: one signature counts, and the requester is only a claim: a name in a signed file, or after --as.
 	NamedRequester Proof = "named-in-file"
 )
 

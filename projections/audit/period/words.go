@@ -59,7 +59,7 @@ func (r *Report) Caveat() string {
 		}
 	}
 	claimed := r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester && row.claimed })
-	say(r.NamedInFile()-claimed, "a name in a file that one person signed")
+	say(r.NamedInFile()-claimed, "a name in a signed file")
 	say(claimed, "a name that an administrator gave with --as")
 	return strings.Join(sentences, " ")
 }

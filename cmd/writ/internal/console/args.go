@@ -70,6 +70,7 @@ func ListByDefault(group *cobra.Command) *cobra.Command {
 // commandHints say what to use in place of commands that people expect.
 var commandHints = map[string]string{
 	"writ uninstall":     "To remove writ, begin with writ setup --undo (docs/installing.md#remove-it)",
+	"writ verify":        "To check the ledger, run writ audit verify. To check a signed file, run writ inspect FILE",
 	"writ bin restore":   "To get a guest back, run writ keep GUEST",
 	"writ audit replay":  "To replay and check the ledger, run writ audit verify",
 	"writ policy reload": "To load the policy, run systemctl reload writ, or send SIGHUP to writ serve",

@@ -7,8 +7,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// targetFlags name what a command acts on, or reports on.
-var targetFlags = []string{"qemu", "lxc", "vmid", "guest", "volume", "pool", "disk", "snapshot", "archive"}
+// targetFlags name what a command acts on or reports on, and who acts.
+var targetFlags = []string{"qemu", "lxc", "vmid", "guest", "volume", "pool", "disk", "snapshot", "archive", "person", "key"}
+
+// adviceForSecond says what to do with a second person or key, by command. Other commands can be run again.
+var adviceForSecond = map[string]string{
+	"writ init":  "Add further people with writ people add-key and writ invite",
+	"writ setup": "Add further people with writ invite",
+	"writ sign":  "Add further signatures with writ cosign",
+}
 
 // WarnOfDroppedTargets warns of each target that a repeated flag has replaced. That is no error, because scripts may rely on it.
 func WarnOfDroppedTargets(cmd *cobra.Command) {
@@ -19,9 +26,13 @@ func WarnOfDroppedTargets(cmd *cobra.Command) {
 			return
 		}
 
+		advice, known := adviceForSecond[cmd.CommandPath()]
+		if !known || (f.Name != "person" && f.Name != "key") {
+			advice = "Run the command once for each"
+		}
 		for _, given := range target.given {
 			if given != target.String() {
-				fmt.Fprintf(w, "Warning: only the last --%s counts, so %s is left out. Run the command once for each.\n", f.Name, given)
+				fmt.Fprintf(w, "Warning: only the last --%s counts, so %s is left out. %s.\n", f.Name, given, advice)
 			}
 		}
 	})

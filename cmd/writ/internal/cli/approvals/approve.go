@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/bin"
@@ -61,10 +62,11 @@ Exit codes:
 		Args: console.SomeArgs("the id of each request, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.client.FindKey(cmd, &f.sign.KeyFlags)
-			if err := cmp.Or(f.sign.Check(cmd), f.host.Check(cmd)); err != nil {
-				return err
+			err := cmp.Or(f.sign.Check(cmd), f.host.Check(cmd))
+			if err == nil {
+				err = a.approve(cmd.Context(), f, args)
 			}
-			return a.approve(cmd.Context(), f, args)
+			return withHintForFile(err, args[0])
 		},
 	}
 
@@ -192,4 +194,16 @@ func signedText(w io.Writer, r *requests.OpRequest) {
 	} else {
 		guestText(w, r)
 	}
+}
+
+// withHintForFile explains an error if people have named a signed file in place of a request.
+func withHintForFile(err error, given string) error {
+	info := files.Stat(given)
+	if err == nil || errors.As(err, new(*console.ExitError)) || info == nil || !info.Mode().IsRegular() {
+		return err
+	}
+	if _, unreadable := writfile.ReadFile(given); unreadable != nil {
+		return err
+	}
+	return fmt.Errorf("%w. To add your signature to a file, run writ cosign %s", err, files.ShellWord(given))
 }

@@ -148,7 +148,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		Warnings: e.hostWarnings(ctx, doc.Roles[role], second),
 	}
 	r.Warnings = append(r.Warnings, e.namelessWarnings(doc.Roles[cmp.Or(role, ownerrole.Role)], second)...)
-	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
+	r.Warnings = append(r.Warnings, e.ownerWarnings(f.noPasskey)...)
 	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
 

@@ -95,13 +95,18 @@ func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool)
 	return true, nil
 }
 
-func (e enrolment) ownerWarnings() []string {
+func (e enrolment) ownerWarnings(noPasskey bool) []string {
 	holders := e.policy.Document().Roles[ownerrole.OwnerRole].Holders
 	if !e.ownerNeedsSecondPerson() || slices.Contains(holders, e.person) {
 		return nil
 	}
+
+	command := "writ invite " + e.person + " --destroy-now yes"
+	if noPasskey {
+		command += " --no-passkey"
+	}
 	return []string{fmt.Sprintf(`no second person can approve a "Destroy now" of %s, so their page hides that button. `+
-		"To let %[2]s approve it: writ invite %[2]s --destroy-now yes", strings.Join(holders, " or "), e.person)}
+		"To let %s approve it: %s", strings.Join(holders, " or "), e.person, command)}
 }
 
 // askRetireOld revokes the person's passkeys in the draft, if they agree, and returns the fingerprints. The draft is only
