@@ -139,6 +139,42 @@ func TestRevokedTokenEndsAtEveryInstance(t *testing.T) {
 	})
 }
 
+func TestReplacedSecretEndsHereUntilFileIsCopied(t *testing.T) {
+	inOwnProcess(t, 2, func(w *world) {
+		one, two := w.pair()
+		old := w.shareToken("ci", "--expires", "30d")
+		entryOf := func() config.TokenEntry {
+			file, err := config.ReadTokens(one.Path("tokens.yaml"))
+			w.must(err)
+			return file.Tokens[slices.IndexFunc(file.Tokens, func(e config.TokenEntry) bool { return e.Name == "ci" })]
+		}
+		before := entryOf()
+
+		var made struct {
+			Token    string
+			Warnings []string
+		}
+		w.ask(&made, "token create ci --replace --expires 90d")
+		if said := strings.Join(made.Warnings, " "); !strings.Contains(said, "copy") || !strings.Contains(said, "only writ token revoke ci") {
+			w.T.Errorf("got the warnings %q", made.Warnings)
+		}
+		if after := entryOf(); !after.Created.Equal(before.Created) || !after.Expires.After(before.Expires) { // passkeys depend on Created
+			w.T.Errorf("%+v has become %+v", before, after)
+		}
+
+		clocktest.Pass(spreading)
+		w.wantToken(one, old, http.StatusUnauthorized)
+		w.wantToken(one, made.Token, http.StatusOK)
+		w.wantAt(one, "status", false, "Instance two has other tokens")
+
+		w.copyToStandby("tokens.yaml")
+		clocktest.Pass(spreading)
+		w.wantToken(two, old, http.StatusUnauthorized)
+		w.wantToken(two, made.Token, http.StatusOK)
+		w.wantAt(one, "status", true)
+	})
+}
+
 func TestRemovedClientEndsAtEveryInstance(t *testing.T) {
 	inOwnProcess(t, 2, func(w *world) {
 		one, two := w.pair()

@@ -37,7 +37,7 @@ func (c *Config) AddToken(entry TokenEntry, save func() error) error {
 		case i < 0:
 			file.Tokens = append(file.Tokens, entry)
 		case file.Tokens[i].SHA256 != (op.Digest{}):
-			return fmt.Errorf("there is a token of %s: revoke it first, or choose another name", entry.Name)
+			return fmt.Errorf("there is a token of %s: add --replace to give it a new secret, or choose another name", entry.Name)
 		default: // a person who has only signed in to the web page
 			if err := file.Tokens[i].fits(entry); err != nil {
 				return err
@@ -46,6 +46,31 @@ func (c *Config) AddToken(entry TokenEntry, save func() error) error {
 		}
 		return nil
 	}, save)
+}
+
+// ReplaceToken gives a caller the secret and expiry of an entry, and its scopes if it has any. It returns the caller's entry. The
+// time of creation and the links stay, because they decide which passkeys and browsers can sign in. save runs before the service can
+// accept the secret.
+func (c *Config) ReplaceToken(with TokenEntry, save func() error) (entry TokenEntry, err error) {
+	err = c.ChangeTokens(func(file *TokensFile) error {
+		i := slices.IndexFunc(file.Tokens, func(t TokenEntry) bool { return t.Name == with.Name })
+		if i < 0 {
+			return fmt.Errorf("--replace: no token of %s is in %s: see writ token ls, or leave --replace out", with.Name, c.TokensFile)
+		}
+
+		t := &file.Tokens[i]
+		if with.Owner != "" && !strings.EqualFold(with.Owner, t.Owner) {
+			return fmt.Errorf("--owner: %s has the owner %q, which a new secret doesn't change: leave it out, or revoke the token first",
+				t.Name, t.Owner)
+		}
+		t.SHA256, t.Expires = with.SHA256, with.Expires
+		if len(with.Scopes) > 0 {
+			t.Scopes = with.Scopes
+		}
+		entry = *t
+		return nil
+	}, save)
+	return entry, err
 }
 
 // AddLink creates a sign-in link for the web page and returns the caller's entry. A new caller gets
@@ -101,8 +126,8 @@ func (t TokenEntry) fits(asked TokenEntry) error {
 		return nil
 	}
 	return fmt.Errorf("%[1]s is known already, and %[2]s: "+
-		"leave out the flags that differ, choose another name, or revoke it first, which also signs out every browser: "+
-		"writ token revoke %[1]s", t.Name, wrong)
+		"leave out the flags that differ, or choose another name. To change its scopes or expiry, run writ token create %[1]s --replace. "+
+		"writ token revoke %[1]s also signs out every browser, and its passkeys can't sign in again", t.Name, wrong)
 }
 
 func sameScopes(a, b []route.Scope) bool {

@@ -49,7 +49,7 @@ type tokenFlags struct {
 	config, out, owner string
 	scopes             []string
 	expires            time.Duration
-	web                bool
+	web, replace       bool
 }
 
 // A tokenView is the output about a token. Token is only set when it is created.
@@ -92,19 +92,24 @@ func viewToken(t config.TokenEntry, now time.Time) tokenView {
 func newTokenCreateCmd(a *app) *cobra.Command {
 	var f tokenFlags
 	cmd := &cobra.Command{
-		Use:   "create NAME --scope SCOPE,...|--web",
+		Use:   "create NAME --scope SCOPE,...|--web|--replace",
 		Short: "Make a token, or a link to sign in with, and show it once",
 		Long: `Creates a token for a caller, whose name goes on record with its submissions. The token is printed
 once, or written to a file with --out; only its SHA-256 is kept.
 
 If a script requests operations for a person, name the person with --owner. They count as the
-requester, so they can't approve these requests unless the role allows that.
+requester, so they can't approve these requests unless the role allows that. If the token declines an
+operation or keeps a guest, the record names the token, not its owner.
+
+With --replace, an existing caller gets a new secret, and the old one stops working. The caller keeps
+its browsers and passkeys, and its scopes unless you give others. Without --expires, it no longer expires.
 
 With --web it prints a link that signs a person in to the web page. The link works once, for ten
 minutes, and the browser stays signed in for 30 days. Another browser needs another link, or a
 passkey. Revoking the name signs all of them out. The default scopes are read, submit, request, resolve and void.`,
 		Example: `  writ token create controller --scope submit,read --out controller.token
   writ token create prometheus --scope read --expires 365d
+  writ token create prometheus --replace --expires 365d
   writ token create bot --scope request --owner alice --out bot.token
   writ token create claude --scope agent --owner alice --out claude.token
   writ token create alice --web`,
@@ -115,8 +120,9 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	fl := cmd.Flags()
 	fl.StringSliceVar(&f.scopes, "scope", nil,
-		"what the caller may do: submit, read, resolve, void, request, agent, backup (required without --web)")
+		"what the caller may do: submit, read, resolve, void, request, agent, backup (required without --web or --replace)")
 	fl.BoolVar(&f.web, "web", false, "print a link with which a person signs in to the web page")
+	fl.BoolVar(&f.replace, "replace", false, "give an existing caller a new secret and expiry")
 	fl.StringVar(&f.owner, "owner", "", "the person for whom the caller acts, as named in the policy")
 	fl.DurationVar(&f.expires, "expires", 0, "how long it is valid, such as 12h, 90d or 2w; 0: until it is revoked")
 	fl.StringVarP(&f.out, "out", "o", "", "write the token to this new file, readable by you alone, in place of showing it")
@@ -124,11 +130,14 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
 	return cmd
 }
 
-func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error {
+func (f tokenFlags) check(name string) error {
 	if err := signedop.CheckName(name); err != nil {
 		return console.Usagef("%v", err)
 	}
-	if len(f.scopes) == 0 && !f.web {
+	if f.web && f.replace {
+		return console.Usagef("--web can't be combined with --replace: a new link needs no new secret")
+	}
+	if len(f.scopes) == 0 && !f.web && !f.replace {
 		return console.Usagef("--scope is required: " +
 			"what the caller may do, some of submit, read, resolve, void, request, agent, backup")
 	}
@@ -142,6 +151,13 @@ func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error 
 	}
 	if f.expires < 0 {
 		return console.Usagef("--expires: %s is in the past", f.expires)
+	}
+	return nil
+}
+
+func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error {
+	if err := f.check(name); err != nil {
+		return err
 	}
 
 	c, err := config.LoadWithTokensFile(f.config)
@@ -173,19 +189,37 @@ func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error 
 	secret := config.NewSecret()
 	entry.SHA256 = op.DigestOf([]byte(secret))
 	out := secretFile{path: f.out}
-	err = c.AddToken(entry, func() error { return out.save(secret) })
+	save := func() error { return out.save(secret) }
+	if f.replace {
+		entry, err = c.ReplaceToken(entry, save)
+	} else {
+		err = c.AddToken(entry, save)
+	}
 	if err != nil {
 		return out.discard(err)
 	}
 
 	v := viewToken(entry, a.Now())
 	v.Warnings = append(ownerWarnings(c, entry.Owner), restartWarnings(ctx, c)...)
+	if f.replace {
+		v.Ended = slices.Contains(endedTokens(ctx, c, []config.TokenEntry{entry}, a.Now()), name)
+		v.Warnings = append(v.Warnings, oldSecretWarnings(c, name)...)
+	}
 	v.File = f.out
 	if f.out == "" {
 		v.Token = secret
 		a.ShowsSecret = true
 	}
 	return a.Show(v, func(w io.Writer) { createdText(w, v) })
+}
+
+// oldSecretWarnings warns that other instances still accept a replaced secret. Revocations name a caller, and not one of its secrets.
+func oldSecretWarnings(c *config.Config, name string) []string {
+	if !c.Store.Remote() {
+		return nil
+	}
+	return []string{fmt.Sprintf("other instances accept the old secret, and not the new one, until you copy %s to them. "+
+		"If the old secret has leaked, only writ token revoke %s ends it everywhere", c.TokensFile, name)}
 }
 
 // ownerWarnings warns if the policy doesn't know a caller's owner, who could then approve the
@@ -299,6 +333,8 @@ func newTokenRevokeCmd(a *app) *cobra.Command {
 now can't sign in again, even after a new link. They can still approve: to retire a lost device,
 run writ people revoke. Without any tokens, the service only accepts client certificates.
 
+To give a caller a new secret and keep the rest, run writ token create NAME --replace.
+
 Instances that share the ledger refuse the token within ten seconds.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := config.LoadWithTokensFile(f.config)
@@ -315,7 +351,7 @@ Instances that share the ledger refuse the token within ten seconds.`,
 			}
 
 			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) {
-				fmt.Fprintf(w, "revoked the token of %s\n", args[0])
+				fmt.Fprintf(w, "revoked the token of %s\nIts browsers are signed out, and its present passkeys can't sign in again.\n", args[0])
 			})
 		},
 	}
