@@ -241,7 +241,8 @@ func TestRevocationWithoutDatabaseSaysHowToFinish(t *testing.T) {
 
 		open := ledger.OpenDatabase
 		ledger.OpenDatabase = func(context.Context, esdb.Options) (ledger.Database, error) { return nil, errors.New("down") }
-		w.wantAt(one, "token revoke ci", false, "other instances don't have it yet", "copy", "tokens.yaml")
+		w.wantAt(one, "token revoke ci", true, "other instances don't have it yet", "copy", "tokens.yaml")
+		w.wantAt(one, "gateway client remove --json "+tool, true, `"warnings"`, "other instances don't have it yet")
 		ledger.OpenDatabase = open
 
 		clocktest.Pass(spreading)
@@ -249,8 +250,11 @@ func TestRevocationWithoutDatabaseSaysHowToFinish(t *testing.T) {
 		w.wantAt(one, "status", false, "Instance two has other tokens")
 
 		w.wantAt(two, "token revoke ci", true)
+		w.wantAt(two, "gateway client remove "+tool, true)
 		clocktest.Pass(spreading)
-		w.wantAt(one, "status", true)
+		if a := w.executeAt(one, "status"); strings.Contains(a.text, "Instance two") {
+			w.T.Errorf("the instances still differ: %s", a.text)
+		}
 	})
 }
 

@@ -14,27 +14,27 @@ import (
 )
 
 // RevokeTokens removes the tokens with these names from the tokens file, and ends them at all other instances. It returns how
-// many the file had.
-func RevokeTokens(ctx context.Context, c *config.Config, now time.Time, names ...string) (found int, _ error) {
+// many the file had, and a warning if the other instances can't be told.
+func RevokeTokens(ctx context.Context, c *config.Config, now time.Time, names ...string) (found int, warnings []string, _ error) {
 	removed, err := removeTokens(c, func(t config.TokenEntry) bool { return slices.Contains(names, t.Name) })
 	if err != nil || len(removed) == 0 {
-		return 0, err
+		return 0, nil, err
 	}
 
 	var revoked []op.CallerRevoked
 	for _, t := range removed {
 		revoked = append(revoked, op.CallerRevoked{Name: t.Name, Created: t.Created})
 	}
-	return len(removed), publish(ctx, c, c.TokensFile, revoked, now)
+	return len(removed), publish(ctx, c, c.TokensFile, revoked, now), nil
 }
 
 // RemoveClients is like RevokeTokens for the gateway's clients. It returns the credentials that it has removed.
 func RemoveClients(
 	ctx context.Context, c *config.Config, now time.Time, isRemoved func(config.GatewayClient) bool,
-) (credentials []string, _ error) {
+) (credentials, warnings []string, _ error) {
 	removed, err := removeClients(c, isRemoved)
 	if err != nil || len(removed) == 0 {
-		return nil, err
+		return nil, nil, err
 	}
 
 	var revoked []op.CallerRevoked
@@ -42,7 +42,7 @@ func RemoveClients(
 		revoked = append(revoked, op.CallerRevoked{Name: g.Name, Credential: g.Credential, Created: g.Created})
 		credentials = append(credentials, g.Credential)
 	}
-	return credentials, publish(ctx, c, c.Serve.ProxmoxClientsFile, revoked, now)
+	return credentials, publish(ctx, c, c.Serve.ProxmoxClientsFile, revoked, now), nil
 }
 
 // DropRevoked removes the entries that were revoked at other instances from this machine's files. Commands call it before they add
@@ -103,7 +103,9 @@ func cut[E any](list *[]E, matches func(E) bool) ([]E, error) {
 
 // publish records revocations for the other instances. The local file has changed before, so that a revocation never waits for
 // the database. If the command dies in between, the instances' digests differ, and the status says so.
-func publish(ctx context.Context, c *config.Config, file string, all []op.CallerRevoked, now time.Time) error {
+//
+// A failure is only a warning: there may be no other instance, and a script that repeats the command would find no entry.
+func publish(ctx context.Context, c *config.Config, file string, all []op.CallerRevoked, now time.Time) (warnings []string) {
 	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
 		stream := journal.NewAppender(store, op.RevocationsStream)
 		for _, e := range all {
@@ -115,8 +117,8 @@ func publish(ctx context.Context, c *config.Config, file string, all []op.Caller
 		return journal.ConfirmOpen(ctx, store)
 	})
 	if err != nil {
-		return fmt.Errorf("the revocation is in force on this machine, but other instances don't have it yet: %w\n"+
-			"To finish, copy %s to each of them, or run this command there", err, file)
+		return []string{fmt.Sprintf("the revocation is in force on this machine, but other instances don't have it yet: %v. "+
+			"To finish, copy %s to each of them, or run this command there", err, file)}
 	}
 	return nil
 }

@@ -303,7 +303,7 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 		}
 	}
 
-	removed, err := instances.RemoveClients(ctx, c, a.Now(), isRemoved)
+	removed, warnings, err := instances.RemoveClients(ctx, c, a.Now(), isRemoved)
 	if err != nil {
 		return err
 	}
@@ -311,7 +311,8 @@ func (a *app) removeGatewayClient(ctx context.Context, f gatewayClientFlags, nam
 		return fmt.Errorf("no such client is in %s; writ gateway client ls lists them", c.Serve.ProxmoxClientsFile)
 	}
 
-	return a.Show(map[string]any{"removed": name, "credentials": removed}, func(w io.Writer) {
+	console.PrintWarnings(console.SafeWriter{W: a.Err}, warnings)
+	return a.Show(withWarnings(map[string]any{"removed": name, "credentials": removed}, warnings), func(w io.Writer) {
 		fmt.Fprintf(w, "%s: name removed\n", strings.Join(removed, ", "))
 	})
 }

@@ -325,6 +325,14 @@ func tokensText(w io.Writer, views []tokenView, inline int) {
 	}
 }
 
+// withWarnings adds the field warnings to a command's result, if there are any.
+func withWarnings(result map[string]any, warnings []string) map[string]any {
+	if len(warnings) > 0 {
+		result["warnings"] = warnings
+	}
+	return result
+}
+
 func newTokenRevokeCmd(a *app) *cobra.Command {
 	var f tokenFlags
 	cmd := &cobra.Command{
@@ -342,7 +350,7 @@ Instances that share the ledger refuse the token within ten seconds.`,
 				return err
 			}
 
-			found, err := instances.RevokeTokens(cmd.Context(), c, a.Now(), args[0])
+			found, warnings, err := instances.RevokeTokens(cmd.Context(), c, a.Now(), args[0])
 			if err != nil {
 				return err
 			}
@@ -350,7 +358,8 @@ Instances that share the ledger refuse the token within ten seconds.`,
 				return fmt.Errorf("no token of %s is in %s; writ token ls lists them", args[0], c.TokensFile)
 			}
 
-			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) {
+			console.PrintWarnings(console.SafeWriter{W: a.Err}, warnings)
+			return a.Show(withWarnings(map[string]any{"revoked": args[0]}, warnings), func(w io.Writer) {
 				fmt.Fprintf(w, "revoked the token of %s\nIts browsers are signed out, and its present passkeys can't sign in again.\n", args[0])
 			})
 		},

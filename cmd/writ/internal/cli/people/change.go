@@ -310,6 +310,9 @@ func (c *personChange) revokeTokens(ctx context.Context) error {
 	if len(c.result.RevokedTokens) == 0 {
 		return nil
 	}
-	_, err := instances.RevokeTokens(ctx, c.conf, c.Now(), c.result.RevokedTokens...)
+
+	_, warnings, err := instances.RevokeTokens(ctx, c.conf, c.Now(), c.result.RevokedTokens...)
+	console.PrintWarnings(console.SafeWriter{W: c.Err}, warnings)
+	c.result.Warnings = append(c.result.Warnings, warnings...)
 	return err
 }
