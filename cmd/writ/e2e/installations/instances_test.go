@@ -408,7 +408,7 @@ func TestCommandsRecognizeServiceThatHasAnotherName(t *testing.T) {
 		w.stop(two, grace)
 		w.T.Setenv("WRIT_INSTANCE", "shell")
 		w.wantAt(one, "setup --recycle-bin 30d"+asAdmin, true, "The policy is in force")
-		w.wantAt(one, "setup --undo"+asAdmin, false, "clients of the gateway") // the first of its two runs
+		w.wantAt(one, "setup --undo"+asAdmin, false, "clients of the gateway", "Step 1 of 2 is done")
 	})
 }
 

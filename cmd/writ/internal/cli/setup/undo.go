@@ -41,15 +41,12 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	if err := a.checkUndoIsAlone(ctx, c); err != nil {
 		return err
 	}
-	running := isRunning(ctx, c)
-	if running {
+	if isRunning(ctx, c) {
 		a.sayDependents(ctx, c, nil)
 		if err := a.keepGuestsInBin(ctx, c, f.yes); err != nil {
 			return err
 		}
-		if !c.Store.Remote() {
-			return a.askToStop()
-		}
+		return a.askToStop()
 	}
 	store, err := ledger.Open(ctx, c, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -79,9 +76,7 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	if !running {
-		a.sayDependents(ctx, c, host.reader)
-	}
+	a.sayDependents(ctx, c, host.reader)
 	names := namesOnHost(string(store.LedgerID()))
 	steps := undoSteps(names, have)
 	hadGuest, err := a.removeFirstGuest(ctx, host, f.yes, func(gone outside.Destroyed) error {
