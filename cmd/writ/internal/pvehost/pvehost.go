@@ -100,8 +100,8 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 		into      *api.Secret
 		remedy    string
 	}{
-		{TokenFileKey, p.TokenSecretFile, p.Secret, &conf.Secret, tokenRemedy(p)},
-		{PasswordFileKey, p.PasswordFile, p.Password, &conf.ServicePassword, passwordRemedy(p)},
+		{TokenFileKey, p.TokenSecretFile, p.Secret, &conf.Secret, copyFirst(c) + tokenRemedy(p)},
+		{PasswordFileKey, p.PasswordFile, p.Password, &conf.ServicePassword, copyFirst(c) + passwordRemedy(p)},
 		{
 			WipeFileKey, p.WipePasswordFile, p.WipePassword, &conf.WipePassword,
 			"it holds the password of root@pam alone, for wiping single disks; to go without that, take wipe_password_file out",
@@ -145,6 +145,14 @@ const (
 	PasswordFileKey = "host.proxmox.password_file"     //nolint:gosec // the key's name
 	WipeFileKey     = "host.proxmox.wipe_password_file"
 )
+
+// copyFirst begins the remedy for a missing secret, if other instances may be using it.
+func copyFirst(c *config.Config) string {
+	if !c.Store.Remote() {
+		return ""
+	}
+	return "if another instance shares the ledger, copy the file from there, because a new secret would lock that instance out.\nOtherwise: "
+}
 
 // tokenRemedy returns how to get the API token's secret.
 func tokenRemedy(p config.Proxmox) string {

@@ -27,6 +27,25 @@ func TestSecretsFromVariables(t *testing.T) {
 	host.Close()
 }
 
+func TestMissingSecretsAreCopiedIfLedgerIsInDatabase(t *testing.T) {
+	t.Parallel()
+	for _, connection := range []string{"", "esdb://db.example:2113"} {
+		var c config.Config
+		c.Store.EventStoreDB.Connection = connection
+		c.Host.Proxmox.TokenSecretFile, c.Host.Proxmox.PasswordFile = "/not/there", "/not/there"
+
+		_, missing := Settings(&c)
+		if len(missing) != 2 {
+			t.Fatalf("got %v, want an error for each secret", missing)
+		}
+		for _, err := range missing {
+			if strings.Contains(err.Error(), "copy the file from there") != c.Store.Remote() {
+				t.Errorf("connection %q: got %v", connection, err)
+			}
+		}
+	}
+}
+
 func TestErrorsNameKeysAndFlags(t *testing.T) {
 	secret := writtest.File(t, "secret", "hush\n")
 	path := writtest.File(t, "writ.yaml", writtest.Config)
