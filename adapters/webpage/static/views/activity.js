@@ -64,7 +64,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       found.push(...page.items);
       next = page.next;
       gaps = page.incomplete ?? [];
-      lags = page.caught_up === false || gaps.length > 0;
+      lags = page.caught_up === false; // other gaps can last, such as the changes at another instance's gateway
       recorded ||= page.records_changes || page.items.some(i => !i.op && !i.decision);
     } while (next && found.length < wants);
     more = Boolean(next);
@@ -95,7 +95,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     context.title('Activity');
     renew(place,
       element('header', { class: 'head wide' }, element('h1', {}, lags ? 'This list is incomplete' : headline),
-        lags && element('p', { class: 'lead' }, gaps.join(' ') || 'It lags behind the record, so operations may be missing.')),
+        (lags || gaps.length > 0) && element('p', { class: 'lead' }, gaps.join(' ') || 'It lags behind the record, so operations may be missing.')),
       element('div', { class: 'column wide activity rows' },
         element('section', { 'aria-label': 'Find' },
           element('form', { class: 'find', role: 'search', onsubmit: event => {

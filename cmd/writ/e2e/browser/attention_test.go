@@ -31,6 +31,14 @@ func TestNowPageListsWhatNeedsAttention(t *testing.T) {
 	dave.sees("This list is incomplete")
 }
 
+func TestActivityKeepsItsHeadlineBesideAnotherGateway(t *testing.T) {
+	alice := startSite(t, emptyPolicy, "alice").signsIn("alice")
+	alice.meets(`const answer = await real(path, options), incomplete = ['Changes of instance two are missing.']
+		return path.startsWith('/v1/activity') ? Response.json({...await answer.json(), caught_up: true, incomplete}) : answer`)
+	alice.goes("#/ops")
+	alice.sees("operations in 30 days", "Changes of instance two are missing.")
+}
+
 func TestBinWithUnreadableGuestIsNotEmpty(t *testing.T) {
 	alice := startSite(t, emptyPolicy, "alice").signsIn("alice")
 	alice.meets(`if (path === '/v1/bin') return Response.json({guests: [], storages: [], unreadable: 1}); return real(path, options)`)
