@@ -83,7 +83,7 @@ func (d *Desk) CheckVMID(ctx context.Context, by Caller, vmid int) error {
 	if g.State != bin.StateDestroying && seen.Found {
 		advice = fmt.Sprintf("If you still need it, keep it: writ keep %d. If not, %s", vmid, strings.ToLower(advice[:1])+advice[1:])
 	}
-	if clones := d.removedClones(ctx, by, seen); clones != "" {
+	if clones := d.removedClones(ctx, by, r.Plan); clones != "" {
 		advice += ". It first waits for its removed clones, which are in the recycle bin, too. To request their destroy now: " + clones
 	}
 
@@ -96,18 +96,23 @@ const mostClones = 5
 
 // removedClones returns the commands that destroy a template's linked clones in the recycle bin; empty if it has none. The tool that has
 // removed them can't see them.
-func (d *Desk) removedClones(ctx context.Context, by Caller, template op.Observed) string {
-	if len(template.Clones) == 0 || d.cfg.Recycled == nil {
+func (d *Desk) removedClones(ctx context.Context, by Caller, template op.Plan) string {
+	if !template.Obstacles.Has(op.FieldClones) || d.cfg.Recycled == nil { // on LVM-thin, a clone needs no template
 		return ""
 	}
 	recycled, _ := d.cfg.Recycled(ctx) // without it, the refusal only lacks this hint
 
 	var commands []string
-	for _, volume := range template.Clones {
-		vmid := op.Target{Volume: volume}.Owner()
-		g, command := recycled[vmid], fmt.Sprint("writ bin destroy ", vmid)
-		mayKnow := g != nil && (g.RemovedBy == by.Client || !by.isLimited())
-		if mayKnow && g.Removed() && !slices.Contains(commands, command) {
+	for _, item := range template.Remains {
+		vmid := op.Target{Volume: item.Name}.Owner()
+		g := recycled[vmid]
+		if item.Kind != op.PlanClone || g == nil || !g.Removed() {
+			continue
+		}
+
+		_, isClone := bin.SizesOf(g.Order.Disks)[item.Name] // another guest may have the number by now
+		mayKnow := g.RemovedBy == by.Client || !by.isLimited()
+		if command := fmt.Sprint("writ bin destroy ", vmid); isClone && mayKnow && !slices.Contains(commands, command) {
 			commands = append(commands, command)
 		}
 	}
