@@ -34,6 +34,7 @@ func watchOutput(c *console.Console, root *cobra.Command, args []string) *output
 		o.cmd = cmd
 	}
 
+	c.OutIsFile = console.IsFile(c.Out)
 	if _, isScreen := c.Out.(console.Screen); !isScreen && !console.IsTerminal(c.Out) {
 		c.Out = o
 	}

@@ -29,6 +29,8 @@ type Console struct {
 	Moment any
 	// ShowsSecret is set before a command prints a new secret that it can't show again. If that output is lost, the command fails.
 	ShowsSecret bool
+	// OutIsFile means that the output is redirected to a regular file. Out may be a wrapper, which doesn't show that.
+	OutIsFile bool
 }
 
 // A UsageError is a mistake on the command line.

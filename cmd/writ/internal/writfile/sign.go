@@ -112,7 +112,7 @@ func (f *SignFlags) Sign(ctx context.Context, c *console.Console, raw []byte) (*
 	if err := WriteFile(f.Out, f.pae, raw); err != nil {
 		return nil, err
 	}
-	if !c.JSON && console.IsFile(c.Out) {
+	if !c.JSON && c.OutIsFile {
 		fmt.Fprintf(c.Err, "Note: the file to pass on is %s. The redirected output is only a summary; --out names the file.\n", f.Out)
 	}
 
