@@ -75,6 +75,8 @@ func (m matched) adviceForSecret() string {
 	switch {
 	case m.Path != "/storage":
 		return "set it in a call of its own"
+	case m.Params.Has("content-dirs"):
+		return "add the storage without content-dirs, and set that afterwards"
 	case m.Params.Has("maxfiles"), m.Params.Has("prune-backups") && m.Params.Get("prune-backups") != "keep-all=1":
 		return "add the storage without its retention (prune-backups), and set that afterwards"
 	}
