@@ -241,7 +241,7 @@ func (s policySummary) text(w io.Writer, err error) {
 		s.powersText(w, "", func(p gate.Statement) bool { return p.Role == r.Name })
 	}
 	s.powersText(w, "\nWITHOUT A SIGNATURE\n", func(p gate.Statement) bool { return p.Role == "" && len(p.Who) > 0 })
-	s.powersText(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never writ's own guests)\n",
+	s.powersText(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never a stop of writ's own guests)\n",
 		func(p gate.Statement) bool { return p.Role == "" && len(p.Who) == 0 })
 	s.atOnceText(w)
 
