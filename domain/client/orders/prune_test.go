@@ -139,7 +139,11 @@ func TestDeletionThatHasWaitedSeesNewKeep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.takes = 10 * time.Second
-		last := w.deleteBackupsIn(new(orders.SharedTask), 5).Order
+		prune := new(orders.SharedTask)
+		w.deleteBackupsIn(prune, 4)
+		synctest.Wait() // otherwise the fifth could get its turn before one of these
+
+		last := w.deleteBackupsIn(prune, 5).Order // the first four are repeats
 
 		clocktest.Pass(time.Second)
 		w.keepGuest()
