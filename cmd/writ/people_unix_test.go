@@ -321,10 +321,12 @@ func TestInviteAddsPersonWithOnlySSHKey(t *testing.T) {
 		key, _ := newKeyPair(t)
 		wantRun(m, "people add-key ben "+key+".pub --yes", 0, "writ invite ben --no-passkey")
 		wantRun(m, invite+" --retire-old yes", 2, "can't be combined")
-		wantRun(m, invite, 0, "ben can now approve as operator")
+		const advice = "invite ben --destroy-now yes --no-passkey"
+		wantRun(m, invite, 0, "ben can now approve as operator", "writ "+advice)
 		if role := policyInForce(m).Roles["operator"]; !slices.Contains(role.Holders, "ben") || role.RequesterCounts {
 			t.Errorf("got %+v", role)
 		}
+		wantRun(m, advice, 0, "ben can now approve as operator, owner.")
 	})
 }
 

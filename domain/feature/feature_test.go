@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -68,6 +69,17 @@ func TestFeaturesOfPolicies(t *testing.T) {
 		got := feature.OfPolicy(with(change))
 		if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || got[0].Name != want)) {
 			t.Errorf("got %v, want %q", got, want)
+		}
+	}
+}
+
+func TestRuleForFilesIsAFeature(t *testing.T) {
+	for _, topic := range []class.Topic{class.Files, class.Shell} {
+		rule := gate.PowerRule{Classes: []op.Class{op.HostCall}, On: gate.On{Topics: []class.Topic{topic}}}
+		got := feature.OfPolicy(gate.PolicyDocument{Version: 1, WithoutApproval: []gate.PowerRule{rule}})
+		i := slices.IndexFunc(got, func(f *feature.Feature) bool { return f.Name == "files" })
+		if (i >= 0) != (topic == class.Files) || (i >= 0 && got[i].Since != feature.AfterSixteenthRelease) {
+			t.Errorf("a rule for %s: got %v", topic, got)
 		}
 	}
 }

@@ -95,3 +95,21 @@ func TestFilesNeedsItsOwnRuleOutsideRoles(t *testing.T) {
 		t.Error("files counts as a missing topic")
 	}
 }
+
+func TestRuleForFilesIsAPowerOfItsOwn(t *testing.T) {
+	t.Parallel()
+	powers := func(topic class.Topic) gate.Powers {
+		return gate.PowersOf(gate.Situation{Policy: must(gate.Compile(withShellRule(gate.Only{}, topic), 1)), Site: site, Now: now})
+	}
+
+	gained, _ := gate.Compare(powers(class.Shell), powers(class.Files))
+	said := gained.Statements(now)
+	if len(said) != 1 {
+		t.Fatalf("got %+v, want one new power", said)
+	}
+	for _, sentence := range []string{said[0].Sentence, said[0].Brief} {
+		if !strings.Contains(sentence, "delete ISO images") || !strings.Contains(sentence, "without approval") {
+			t.Errorf("people read %q", sentence)
+		}
+	}
+}

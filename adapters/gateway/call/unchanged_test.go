@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 func TestOnlyRepeatsAreDroppedFromGuestsCall(t *testing.T) {
@@ -43,6 +44,36 @@ func TestCallStaysRefusedIfSettingsCannotBeRead(t *testing.T) {
 	}
 }
 
+func TestRepeatedScriptOfJobIsNotSigned(t *testing.T) {
+	const job, tighter = "/cluster/backup/nightly", "prune-backups=keep-last%3D1&vmid=100%2C101"
+	settings := with(pruningJob, "script", "/bin/hook")
+	h := newBackupHost(map[string]retention.Settings{"nightly": settings})
+	h.host = host{job: settings}
+
+	if v := remainderOf(t, h, job, "script=/bin/hook&"+tighter).Verdict; v.Kind != call.Orders || v.Intent.Params.Form != tighter {
+		t.Errorf("the same script: got %s", told(v))
+	}
+	v := remainderOf(t, h, job, "script=/bin/other&"+tighter).Verdict
+	if v.Kind != call.Refused || !strings.HasSuffix(v.Why, "call: script") {
+		t.Errorf("another script: got %s", told(v))
+	}
+	checkVerdict(t, h, "PUT", job, "script=/bin/hook&schedule=22:00", passes)
+}
+
+// The host shows a key's fingerprint. If it got that as the key, older backups would be unreadable.
+func TestDroppingNeverLetsCallPass(t *testing.T) {
+	const storage = "/storage/sealed"
+	h := newBackupHost(nil)
+	h.cluster.Storages["sealed"] = with(h.cluster.Storages["pbs"], "encryption-key", "1f:2e")
+	h.host = host{storage: h.cluster.Storages["sealed"]}
+
+	checkVerdict(t, h, "PUT", storage, "disable=0", passes)
+	rest := remainderOf(t, h, storage, "disable=0&encryption-key=1f:2e")
+	if rest.Verdict.Kind != call.Refused || !rest.Params.Has("encryption-key") {
+		t.Errorf("got %s for %v", told(rest.Verdict), rest.Params)
+	}
+}
+
 func remainderOf(t *testing.T, h call.Host, path, form string) call.Remainder {
 	t.Helper()
 	params, err := url.ParseQuery(form)
@@ -51,6 +82,11 @@ func remainderOf(t *testing.T, h call.Host, path, form string) call.Remainder {
 	}
 	c := call.Call{Method: "PUT", Path: path, Params: call.Params(params)}
 	v := call.Judge(c)
+	if v.Depends != nil {
+		if v, err = v.Depends(h); err != nil {
+			t.Fatal(err)
+		}
+	}
 	if !v.MayRepeat(c) {
 		t.Fatalf("%s: got %s, want a refusal that may be due to repeats", form, told(v))
 	}

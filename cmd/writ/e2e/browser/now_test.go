@@ -16,7 +16,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -233,14 +235,53 @@ func TestTheKeyboardIsEnough(t *testing.T) {
 
 // After an action, the focus is on its result, although the button is gone.
 func TestFocusMovesToResult(t *testing.T) {
-	s := startSiteWithTerminal(t, "alice")
-	alice := s.signsIn("alice")
-	alice.open("/" + alice.asksWhy(105, "OPS-123"))
-	alice.clicks("Decline")
-	alice.until("is on the button that declines", `() => document.activeElement.innerText === 'Decline for good'`)
-	alice.do("press a key", pressEnter)
-	alice.sees("declined")
-	alice.until("is on the result", `() => document.activeElement.tagName === 'H1' && document.activeElement.innerText.includes('declined')`)
+	s := startSiteWith(t, func(s *site) []string {
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim)+"\n")
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
+	}, emptyPolicy, "alice", "bob")
+	s.addVM(105, "web-3")
+	s.addVM(106, "cache-2")
+	s.addVM(107, "db-2")
+	alice, bob := s.signsIn("alice"), s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + withUndo)
+
+	alice.open("/#/ask/qemu/105")
+	alice.fills("Reason", "OPS-123")
+	alice.presses("Send the request")
+	alice.focusIsOnResult("Destroy web-3?")
+
+	bob.open("/" + get[string](alice, `location.hash`))
+	bob.presses("Decline")
+	bob.until("is on the button that declines", `() => document.activeElement.innerText.includes('for good')`)
+	bob.do("press a key", pressEnter)
+	bob.focusIsOnResult("web-3 was kept")
+	alice.focusIsOnResult("web-3 was kept")
+
+	alice.asksWhy(106, "OPS-124")
+	alice.asksWhy(107, "OPS-125")
+	alice.goes("#/bin")
+	alice.sees("Two guests can still be kept")
+	alice.presses("Keep it")
+	alice.sees("cache-2 was kept", "One guest can still be kept")
+	alice.focusIsOnResult("kept")
+}
+
+// presses uses a button with the keyboard.
+func (p *person) presses(text string) {
+	p.t.Helper()
+	p.until("is on the button "+text, `() => {
+		const button = [...document.querySelectorAll('main button:enabled')].find(b => flat(b.innerText).includes(flat(`+quoted(text)+`)))
+		button?.focus()
+		return button === document.activeElement
+	}`)
+	p.do("press a key", pressEnter)
+}
+
+// focusIsOnResult waits until a headline or message with some text has the focus.
+func (p *person) focusIsOnResult(text string) {
+	p.t.Helper()
+	p.until("has the focus on "+text, `() => document.activeElement.matches('h1, [role=status]') &&
+		flat(document.activeElement.innerText).includes(flat(`+quoted(text)+`))`)
 }
 
 // With only the request scope, people see their own requests, and the page says so.

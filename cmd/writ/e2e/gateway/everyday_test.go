@@ -91,13 +91,22 @@ func TestRuleForFilesLetsTheirDeletionPass(t *testing.T) {
 		addFile(w, "local:iso/tools.iso")
 		w.Sim.EditGuest(105, map[string]string{"ide2": "local:iso/tools.iso,media=cdrom"})
 		w.Start()
-		pageOf(w, "alice").wantRefused("DELETE", content("local:iso/tools.iso"), "", "the topic files")
+		a := w.Call(w.Gateway, "DELETE", content("local:iso/tools.iso"))
+		if said := a.Status + exitIfTask(w, a); !strings.Contains(said, "the topic files") {
+			t.Errorf("without the rule, the deletion of a file in use gets %q", said)
+		}
 		w.Stop()
 
 		policy, err := os.ReadFile(w.Conf.Policy.Path)
 		sitetest.NoError(t, err)
 		sitetest.NoError(t, os.WriteFile(w.Conf.Policy.Path, append(policy, rule...), 0o600))
 		w.Start()
+		auditor := pageWith(w, "auditor", "PVEAuditor", "/")
+		auditor.wantRefused("DELETE", content("local:iso/tools.iso"), "", "Permission check failed")
+		if countSent(w, "DELETE", content("local:iso/tools.iso")) > 0 {
+			t.Error("the call of a user without rights was sent")
+		}
+
 		for volume, passes := range map[string]bool{
 			"local:iso/tools.iso": true, "moved:iso/a.iso": false, "vendor:iso/a.iso": false, "local-lvm:vm-105-disk-0": false,
 		} {
@@ -107,6 +116,53 @@ func TestRuleForFilesLetsTheirDeletionPass(t *testing.T) {
 			}
 		}
 		pageOf(w, "bob").wantRefused("POST", shellOnPVE1, "", "a shell on a node can bypass writ")
+		w.WantSound()
+	})
+}
+
+func TestNewStorageWithContentDirsCanBeApproved(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const form = "storage=twin&type=dir&path=/var/lib/vz&content=iso&content-dirs=iso%3Dimages/100"
+		w := newCallSite(t)
+		w.Start()
+		alice := pageOf(w, "alice")
+
+		r := alice.asks("POST", "/storage", form)
+		if old := documentOf(w, r).Params.Old; !strings.Contains(old, "an+upload+replaces") || countSent(w, "POST", "/storage") > 0 {
+			t.Errorf("want a call that waits, and people who read its risk; they read %q", old)
+		}
+		w.Sign(r)
+		if alice.do("POST", "/storage", form); countSent(w, "POST", "/storage") != 1 {
+			t.Error("the call wasn't sent once")
+		}
+		w.WantSound()
+	})
+}
+
+func TestCreatingExistingCephPoolRunsAsApprovedEdit(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const pools, form = "/nodes/pve1/ceph/pool", "name=rbd&size=2&add_storages=1"
+		w := newCallSite(t)
+		w.Sim.AddCephPool("rbd")
+		w.Start()
+		alice := pageOf(w, "alice")
+
+		r := alice.asks("POST", pools, form)
+		if signed := documentOf(w, r).Params; signed.Call != "PUT "+cephPool || signed.Form != "min_size=2&size=2" {
+			t.Errorf("people sign %+v", signed)
+		}
+		w.Sign(r)
+		alice.do("POST", pools, form)
+		if size := w.Sim.CephPool("rbd")["size"]; size != "2" || countSent(w, "POST", pools) > 0 {
+			t.Errorf("want only an edit; the pool's size is %s", size)
+		}
+
+		answerAlways(w, "POST", pools, "null")
+		if a := alice.call("POST", pools, "name=new&size=2"); a.Success != 1 {
+			t.Errorf("a new pool: got %s", a.Body)
+		}
 		w.WantSound()
 	})
 }

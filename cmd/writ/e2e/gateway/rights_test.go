@@ -54,6 +54,11 @@ func TestGatewayChecksRightsBeforeItReadsAsService(t *testing.T) {
 			{"PUT", nightlyJob, "mode=stop"},
 			{"PUT", "/cluster/backup/missing", "enabled=1"},
 			{"PUT", "/storage/local", "prune-backups=keep-last%3D1"},
+			{"PUT", "/storage/local", "prune-backups=keep-last%3D1&options=soft"},
+			{"PUT", nightlyJob, "prune-backups=keep-last%3D1&script=/bin/hook"},
+			{"PUT", guests + "/105/config", "protection=0&name=web-3"},
+			{"POST", "/nodes/pve1/storage/local-lvm/content/vm-105-disk-0", "target=vm-105-copy"},
+			{"POST", "/nodes/pve1/ceph/pool", "name=rbd&size=2"},
 			{"PUT", "/pools/shop", "vms=911"},
 		} {
 			w.Calls.Take()
