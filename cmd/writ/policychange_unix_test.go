@@ -69,7 +69,7 @@ func TestRetiringKeyMovesDraftAside(t *testing.T) {
 				t.Errorf("%s has\n%s", c.aside, got)
 			}
 			doc := policyInForce(m)
-			if !doc.HasUndo() || doc.People[c.person].Keys[0].RevokedAt == "" || !doc.SameAs(policyInFile(m)) {
+			if !doc.HasUndo() || !doc.People[c.person].Keys[0].IsAlwaysRevoked() || !doc.SameAs(policyInFile(m)) {
 				t.Errorf("after retiring the key of %s, this is in force: %+v", c.person, doc)
 			}
 		}

@@ -91,3 +91,19 @@ func TestBrokenFileWithoutLedgerNamesBothCauses(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRestoreRevokesKeysForAllTimes(t *testing.T) {
+	now := time.Date(2027, 1, 3, 12, 0, 0, 0, time.UTC)
+	for _, left := range []bool{false, true} {
+		path, inForce := twoPeople(t)
+		c, err := Against(path, inForce, Options{Retires: true})
+		must(t, err)
+		retired := gate.RetiredKey{Tag: inForce.Document().People["ben"].Keys[0].Tag(), PersonLeft: left}
+
+		c.retire([]gate.RetiredKey{retired}, now)
+		must(t, c.Check())
+		if key := c.Document().People["ben"].Keys[0]; !key.IsAlwaysRevoked() || !key.HasEnded(now.AddDate(0, -1, 0)) {
+			t.Errorf("ben has left: %t; his key counts again if the clock goes back:\n%s", left, c.Text)
+		}
+	}
+}
