@@ -50,6 +50,14 @@ type placed struct {
 
 func (p placed) hasRun() bool { return p.word == "succeeded" || p.word == "failed" }
 
+// finders returns the names that find the order in lists. A request that has expired never had an op, so no list of ops has it.
+func (p placed) finders() []string {
+	if p.word == "expired" {
+		return nil
+	}
+	return strings.Fields(p.requester + " " + p.involved)
+}
+
 // hasReason reports whether a reader has the order's reason.
 func (p placed) hasReason(got string) bool {
 	return strings.Contains(got, cmp.Or(p.reason, ticket(p.vmid)))
@@ -221,7 +229,7 @@ func checkFilters(a audience, p placed) (faults []string) {
 	}
 	slices.Sort(names)
 
-	involved := strings.Fields(p.requester + " " + p.involved)
+	involved := p.finders()
 	for _, name := range slices.Compact(names) {
 		query := p.row() + "&person=" + url.QueryEscape(name)
 		inOps := len(get[ops.OpList](a.World, "/v1/ops?"+query).Ops) > 0
@@ -252,7 +260,7 @@ func checkTerminal(a audience, p placed) (faults []string) {
 	guest, id := fmt.Sprint(p.vmid), string(p.nonce)
 
 	who := regexp.QuoteMeta(cmp.Or(p.who, p.requester))
-	for _, name := range strings.Fields(p.requester + " " + p.involved) {
+	for _, name := range p.finders() {
 		want(`UTC +`+who+`  .* of qemu `+guest, "changes", "--guest", guest, "--person", name)
 	}
 	if p.requester != "" {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -77,6 +78,32 @@ var ways = []way{
 	{
 		name: "request", vmid: 114, word: "succeeded", requester: "alice", involved: "laptop bob",
 		order: func(o office, vmid int) op.Nonce { return o.approve(o.askToDestroy(vmid).Nonce) },
+	},
+	{
+		name: "request with --as", vmid: 128, word: "succeeded", requester: "dave", involved: "bob",
+		order: func(o office, vmid int) op.Nonce { return o.approve(o.askAtSocket(vmid, "", "--as", "dave")) },
+	},
+	{
+		name: "request with sudo", vmid: 129, word: "succeeded", requester: "dave", involved: "bob",
+		order: func(o office, vmid int) op.Nonce { return o.approve(o.askAtSocket(vmid, "dave")) },
+	},
+	{
+		name: "failed half-way", vmid: 130, word: "failed", requester: "alice", involved: "laptop bob",
+		order: func(o office, vmid int) op.Nonce {
+			second := pvesim.Volume{VolID: fmt.Sprintf("local-lvm:vm-%d-disk-1", vmid), Node: "pve1", VMID: vmid, Content: "images", Size: 1 << 30}
+			sitetest.NoError(o.T, o.Sim.AddVolume(second))
+			o.Sim.EditGuest(vmid, map[string]string{"scsi1": second.VolID + ",size=1G"})
+			o.inject(cluster.Fault{Kind: cluster.TaskFail, Stage: "free:1", VMID: vmid})
+			return o.approve(o.askToDestroy(vmid).Nonce)
+		},
+	},
+	{
+		name: "expired", vmid: 131, word: "expired", requester: "alice",
+		order: func(o office, vmid int) op.Nonce {
+			r := o.ask(alicesLaptop, request.Spec{Intent: onGuest(op.GuestDestroy, vmid), ValidFor: time.Minute})
+			clocktest.Pass(2 * time.Minute)
+			return r.Nonce
+		},
 	},
 	{
 		name: "agent", vmid: 115, word: "succeeded", requester: "alice", involved: "assistant bob",
@@ -213,6 +240,17 @@ func (o office) addCallers() {
 		f.Clients = append(f.Clients, config.GatewayClient{Name: "pipeline", Credential: namedTool})
 		return nil
 	}))
+}
+
+// askAtSocket requests a destroy as an administrator of the service's machine. sudoer may be empty.
+func (o office) askAtSocket(vmid int, sudoer string, flags ...string) op.Nonce {
+	o.T.Setenv("WRIT_CONFIG", o.Path("writ.yaml"))
+	o.T.Setenv("SUDO_USER", sudoer)
+	defer o.T.Setenv("WRIT_CONFIG", "")
+	defer o.T.Setenv("SUDO_USER", "")
+
+	want(o.T, 0, "", append([]string{"request", "--qemu", fmt.Sprint(vmid), "--reason", ticket(vmid)}, flags...)...)
+	return o.newestOrder(vmid)
 }
 
 // clickRemove lets carol sign in to the host's page, and remove a guest there.
