@@ -55,7 +55,8 @@ func (d *Desk) readCall(ctx context.Context, by Caller, in op.Intent) (call opCa
 
 	arriving := call // later decisions read the owner again
 	if by.Shared != nil {
-		arriving.owners = &by.Shared.owners
+		by.Shared.owners.CompareAndSwap(nil, new(sync.Map))
+		arriving.owners = by.Shared.owners.Load()
 	}
 	if call.kept, err = d.keepOf(ctx, arriving); err != nil {
 		return opCall{}, err

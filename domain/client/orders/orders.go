@@ -55,7 +55,7 @@ type SharedTask struct {
 	At time.Time
 
 	look   atomic.Pointer[host.Look] // see askInPrune
-	owners sync.Map                  // see ownerFor
+	owners atomic.Pointer[sync.Map]  // see ownerFor
 }
 
 // An Engine reports the state of ops.
