@@ -126,8 +126,15 @@ func TestPartialPruneIsNoRefusal(t *testing.T) {
 		w.Start()
 		addBackups(w, 911, "local", 3)
 		a := w.Call(w.Gateway, "DELETE", "/nodes/pve1/storage/local/prunebackups?prune-backups="+url.QueryEscape("keep-last=1"))
-		if len(w.Requests()) != 1 || !strings.HasPrefix(a.Status, "500") || !strings.Contains(a.Status, "partly") {
-			t.Errorf("got %+v and %d requests", a, len(w.Requests()))
+		clocktest.Pass(time.Minute)
+		open := w.Requests()
+		if len(open) != 1 || a.Text() == "" {
+			t.Fatalf("got %s and %d requests, want a task and one request", a.Status, len(open))
+		}
+
+		w.Sign(open[0])
+		if exit := w.Ended(a.Text()); exit != "2 of 3 backups were not deleted" {
+			t.Errorf("the task ends with %q, although only some backups are deleted", exit)
 		}
 	})
 }

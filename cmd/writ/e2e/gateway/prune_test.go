@@ -343,6 +343,7 @@ func TestRequestsOfPruneShareOneLook(t *testing.T) {
 		w.Calls.Take()
 
 		pruneToOne(w, "tank")
+		passUntil(func() bool { return countEvents(w, request.TypeMade) == 12 })
 		calls := w.Calls.Take()
 		lists, configs := countCalls(calls, "/storage/tank/content?"), countCalls(calls, "extractconfig")
 		if open := len(w.Requests()); open != 12 || lists != 1 || configs != 13 {
@@ -350,9 +351,11 @@ func TestRequestsOfPruneShareOneLook(t *testing.T) {
 		}
 
 		// The next prune must see the backup that was made just before it.
+		clocktest.Pass(time.Second) // a backup's name has its time
 		newest, err := w.Sim.AddBackup(200, "tank")
 		sitetest.NoError(t, err)
 		pruneToOne(w, "tank")
+		passUntil(func() bool { return countEvents(w, request.TypeMade) == 13 })
 
 		open := w.Requests()
 		listsNewest := slices.ContainsFunc(open[0].Plan.Remains, func(i op.PlanItem) bool { return i.Name == newest.VolID })

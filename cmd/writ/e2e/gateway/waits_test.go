@@ -98,7 +98,7 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 			clocktest.Pass(2 * time.Minute)
 			w.Start()
 			clocktest.Pass(2 * time.Minute)
-		}, "stopped waiting"},
+		}, "after a restart"},
 		"writ was down": {func(w *servicetest.World, _ string) {
 			w.Stop()
 			clocktest.Pass(client.CallTimeout)
