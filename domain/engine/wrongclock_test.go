@@ -98,7 +98,7 @@ func TestOnlyPeopleAcceptAnEarlierTime(t *testing.T) {
 
 		s.engine.AcceptClock(t.Context())
 		s.stop()
-		if log := s.log.String(); strings.Count(log, "accepts the earlier time") != 1 {
+		if log := s.logged(); strings.Count(log, "accepts the earlier time") != 1 {
 			t.Errorf("want one alarm that the time was accepted:\n%s", log)
 		}
 		s.boot()
@@ -115,7 +115,7 @@ func TestStopOfWorkingServiceAcceptsNoEarlierTime(t *testing.T) {
 		s.setBoth(-time.Hour)
 		s.boot()
 		s.wantHalt("an hour behind", true)
-		if strings.Contains(s.log.String(), "accepts the earlier time") {
+		if strings.Contains(s.logged(), "accepts the earlier time") {
 			t.Error("an ordinary stop has raised an alarm")
 		}
 
