@@ -47,14 +47,14 @@ func TestPurgeNamesSecretsOfTools(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	here := strings.NewReplacer("/etc/writ", dir, "/var/lib/writ", dir, "/run/systemd", dir).Replace(string(script))
-	file := filepath.Join(dir, "gateway-clients.yaml")
+	dir := t.TempDir() // it may have a space, and the script doesn't quote its fixed paths
+	here := `cd "$2" || exit` + "\n" + strings.NewReplacer("/etc/writ", ".", "/var/lib/writ", ".", "/run/systemd", ".").Replace(string(script))
+	const file = "./gateway-clients.yaml"
 	for member, want := range map[string]bool{"credential": false, "secret": true} {
-		if err := os.WriteFile(file, []byte("clients:\n  - name: ci\n    "+member+": x\n"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, file), []byte("clients:\n  - name: ci\n    "+member+": x\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if said := sh(t, "sh", "-c", here, "removed", "purge"); strings.Contains(said, file) != want {
+		if said := sh(t, "sh", "-c", here, "removed", "purge", dir); strings.Contains(said, file) != want {
 			t.Errorf("with a %s: got %q, want the file's name: %t", member, said, want)
 		}
 	}

@@ -56,7 +56,8 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 	}
 	dir := t.TempDir()
 	record, script := filepath.Join(dir, "calls"), filepath.Join(dir, name)
-	here := strings.NewReplacer("/run/systemd/system", dir, "/var/lib/writ", dir, "/etc/writ/credentials", dir).Replace(string(text))
+	// The scripts don't quote their fixed paths, and dir may have a space. So they run in it.
+	here := strings.NewReplacer("/run/systemd/system", ".", "/var/lib/writ", ".", "/etc/writ/credentials", ".").Replace(string(text))
 	files := map[string]string{script: here, record: "", filepath.Join(dir, "ls"): "#!/bin/sh\necho proxmox-password\n"}
 	files[filepath.Join(dir, "timeout")] = "#!/bin/sh\nprintf 'GUEST  STATE\\nqemu 100 (web-1)  waiting\\n\\nSTORAGE\\n'\n"
 	sed, err := exec.LookPath("sed")
@@ -65,7 +66,7 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 	}
 	files[filepath.Join(dir, "sed")] = "#!/bin/sh\nexec " + sed + ` "$@"` + "\n"
 	for _, tool := range []string{"systemctl", "systemd-sysusers"} {
-		files[filepath.Join(dir, tool)] = "#!/bin/sh\necho " + tool + ` "$@" >>` + record + "\n" + `[ "$1" != "$FAILING_CALL" ]` + "\n"
+		files[filepath.Join(dir, tool)] = "#!/bin/sh\necho " + tool + ` "$@" >>calls` + "\n" + `[ "$1" != "$FAILING_CALL" ]` + "\n"
 	}
 	for path, content := range files {
 		if err := os.WriteFile(path, []byte(content), 0o700); err != nil {
@@ -73,6 +74,7 @@ func runScript(t *testing.T, name string, args ...string) (calls, output string)
 		}
 	}
 	cmd := exec.Command("/bin/sh", append([]string{script}, args...)...)
+	cmd.Dir = dir
 	cmd.Env = []string{"PATH=" + dir, "FAILING_CALL=" + os.Getenv("FAILING_CALL")}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
