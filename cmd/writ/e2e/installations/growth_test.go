@@ -34,6 +34,8 @@ var (
 const (
 	wholeDay       = 24 * time.Hour
 	removalsPerDay = 200
+	// frontChecksPerDay are the calls with which each instance checks its usual node: two every ten seconds.
+	frontChecksPerDay = 12 * 24 * 60
 )
 
 // Each installation runs for two periods idle, and for two under a steady load. The first of each pair is for settling.
@@ -56,8 +58,13 @@ func TestNothingGrowsWithTimeAlone(t *testing.T) {
 				if !c.standby && c.instances > 1 {
 					clocktest.Pass(instances.ForgetAfter) // until then, the standby needs attention
 				}
+
+				idleCalls := float64(30*24*60 + frontChecksPerDay)
+				if c.standby {
+					idleCalls += frontChecksPerDay
+				}
 				w.wantLevel("idle", func() { clocktest.Pass(*period) }, usage{
-					events: c.idleEvents, disk: 100e3 + 1000*c.idleEvents, calls: 30 * 24 * 60,
+					events: c.idleEvents, disk: 100e3 + 1000*c.idleEvents, calls: idleCalls,
 					files: 1, // of the day's changes, until serve.proxmox_changes_keep removes the oldest
 				})
 				if c.standby {
@@ -66,7 +73,7 @@ func TestNothingGrowsWithTimeAlone(t *testing.T) {
 				w.mustRun("gateway client add --yes --load-draft=no --undo 10m --per-day 400", tool,
 					"--credential", toolToken, "--key", w.keys[alice])
 				w.wantLevel("under load", w.removeSteadily, usage{
-					events: 50 * removalsPerDay, files: 2, disk: 150e3 * removalsPerDay, calls: 30*24*60 + 200*removalsPerDay,
+					events: 50 * removalsPerDay, files: 2, disk: 150e3 * removalsPerDay, calls: idleCalls + 200*removalsPerDay,
 					memory: 8e3 * removalsPerDay,
 				})
 			})
