@@ -78,7 +78,7 @@ func TestSecondPersonNeedsTwoKnownPeopleAndEstablishedKeys(t *testing.T) {
 		default:
 			h.says(t, ", 0 approved by a second person, ")
 		}
-		if warns := strings.Contains(h.text, "only a name in a file"); warns != (tt.proof == "named-in-file" && tt.caller == "") {
+		if warns := strings.Contains(h.text, "only a name in a signed file"); warns != (tt.proof == "named-in-file" && tt.caller == "") {
 			t.Errorf("%s: the page warns of a name in a file: %t", name, warns)
 		}
 		if warns := strings.Contains(h.text, "gave with --as"); warns != (tt.proof == "named-in-file" && tt.caller != "") {

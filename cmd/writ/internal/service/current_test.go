@@ -111,7 +111,8 @@ func TestCurrentViewEqualsRebuiltViewAtAnyLag(t *testing.T) {
 						key := entries[random.IntN(len(entries))].Key
 						got, found, _ := current.Get(t.Context(), key)
 						want, exists, _ := rebuilt.Get(t.Context(), key)
-						same = same && found == exists && bytes.Equal(got, want) && sameScan(t, current, rebuilt, key[:1+random.IntN(3)], key)
+						prefix := key[:min(len(key), 1+random.IntN(3))]
+						same = same && found == exists && bytes.Equal(got, want) && sameScan(t, current, rebuilt, prefix, key)
 					}
 					if !same {
 						t.Errorf("stored up to %d and read at %d, the view differs from a rebuilt one", fed, end)
