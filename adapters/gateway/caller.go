@@ -27,7 +27,7 @@ type Caller struct {
 type CallersConfig struct {
 	Host      *url.URL // of a node: https://pve1.example:8006
 	Transport http.RoundTripper
-	// Front lets another node stand in for Host. Optional.
+	// Front can replace Host with a fallback node. Optional.
 	Front Front
 	// Clients returns the current named credentials. Optional.
 	Clients func() Clients

@@ -30,14 +30,14 @@ func (p *Relay) node(ctx context.Context) *url.URL { return p.conf.Front.node(ct
 // withNode chooses the node for all requests that a call causes with its client's credential. So the node that checks the client also
 // gets the call. If that node fails, the call fails: it may have arrived, so it is never sent to another node.
 func (p *Relay) withNode(r *http.Request, c call.Call) *http.Request {
-	node := p.conf.Host // localhost means the node that gets the call, so a stand-in would change itself
+	node := p.conf.Host // localhost means the node that gets the call, so a fallback node would change itself
 	if c.Reads() || !strings.HasPrefix(c.Path+"/", "/nodes/localhost/") {
 		node = p.node(r.Context())
 	}
 	return r.WithContext(context.WithValue(r.Context(), nodeKey{}, node))
 }
 
-// usesStandIn reports whether a call goes to another node than the usual one.
-func (p *Relay) usesStandIn(r *http.Request) bool {
+// usesFallback reports whether a call goes to another node than the usual one.
+func (p *Relay) usesFallback(r *http.Request) bool {
 	return p.node(r.Context()).Host != p.conf.Host.Host
 }

@@ -27,17 +27,17 @@ func (l *nodeLog) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestAllRequestsOfCallGoToOneNode(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ method, path, want string }{
-		{"PUT", "/nodes/pve1/config", "stand-in-1"},
-		{"GET", "/nodes/localhost/config", "stand-in-1"},
+		{"PUT", "/nodes/pve1/config", "fallback-1"},
+		{"GET", "/nodes/localhost/config", "fallback-1"},
 		{"PUT", "/nodes/localhost/config", "usual"},
-		{"PUT", "/nodes/localhost2/config", "stand-in-1"},
-		{"PUT", "/pools/nodes/localhost/x", "stand-in-1"},
+		{"PUT", "/nodes/localhost2/config", "fallback-1"},
+		{"PUT", "/pools/nodes/localhost/x", "fallback-1"},
 	} {
 		var got nodeLog
 		choices := 0
 		front := func(context.Context) *url.URL {
 			choices++
-			return &url.URL{Scheme: "https", Host: fmt.Sprint("stand-in-", choices)}
+			return &url.URL{Scheme: "https", Host: fmt.Sprint("fallback-", choices)}
 		}
 		usual := &url.URL{Scheme: "https", Host: "usual"}
 		relay := NewRelay(RelayConfig{Host: usual, Front: front, Transport: &got, Log: slog.New(slog.DiscardHandler)})

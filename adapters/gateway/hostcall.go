@@ -22,7 +22,7 @@ import (
 // callTime is how long a client lends its credential to a host-call. The host's page gives up after 30 s.
 const callTime = 25 * time.Second
 
-// needsUsualNode refuses a cluster-wide call. People sign the usual node as its target. With a stand-in as the target, the same
+// needsUsualNode refuses a cluster-wide call. People sign the usual node as its target. With a fallback node as the target, the same
 // call would get a second request, and each approval would run once.
 const needsUsualNode = "this change of the whole cluster needs approval, so it only goes through the node of host.proxmox.url. " +
 	"That node is unreachable or has no quorum: repeat the change when it is back"
@@ -32,7 +32,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	if g.answerShell(w, r, c, who, in) {
 		return
 	}
-	if in.Target.Node == "" && g.cfg.Relay.usesStandIn(r) {
+	if in.Target.Node == "" && g.cfg.Relay.usesFallback(r) {
 		g.refuse(w, r, c, call.Verdict{Why: needsUsualNode})
 		return
 	}

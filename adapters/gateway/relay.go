@@ -24,7 +24,7 @@ import (
 type RelayConfig struct {
 	Host      *url.URL // of a node: https://pve1.example:8006
 	Transport http.RoundTripper
-	// Front lets another node stand in for Host. Optional.
+	// Front can replace Host with a fallback node. Optional.
 	Front Front
 	// Credential replaces the credential in a request header if the host needs a different one. Optional.
 	Credential func(http.Header)

@@ -18,12 +18,12 @@ func TestSPICEViewerIsSentToNode(t *testing.T) {
 	const vm, writ, node = "/qemu/100/spiceproxy", "proxy=writ.example.org", "proxy=192.0.2.1"
 	for name, c := range map[string]struct {
 		path, form, host, ownNode string
-		standIn                   string
+		fallback                  string
 		page                      bool
 		want                      string
 	}{
 		"a machine":                 {path: vm, form: writ, host: "192.0.2.1", want: node},
-		"another node stands in":    {path: vm, form: writ, host: "192.0.2.9", standIn: "192.0.2.1", want: node},
+		"a fallback node":           {path: vm, form: writ, host: "192.0.2.9", fallback: "192.0.2.1", want: node},
 		"a container":               {path: "/lxc/100/spiceproxy", form: writ, host: "192.0.2.1", want: node},
 		"a shell":                   {path: "/spiceshell", form: "cmd=login&" + writ, host: "192.0.2.1", want: "cmd=login&" + node},
 		"IPv6":                      {path: vm, form: writ, host: "[2001:db8::1]", want: "proxy=2001%3Adb8%3A%3A1"},
@@ -41,7 +41,7 @@ func TestSPICEViewerIsSentToNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		front := func(context.Context) *url.URL { return &url.URL{Host: cmp.Or(c.standIn, c.host) + ":8006"} }
+		front := func(context.Context) *url.URL { return &url.URL{Host: cmp.Or(c.fallback, c.host) + ":8006"} }
 		g := New(Config{
 			Relay:    &Relay{conf: RelayConfig{Host: &url.URL{Host: c.host + ":8006"}, Front: front}},
 			OwnPorts: func() (string, []int) { return c.ownNode, nil },

@@ -35,7 +35,7 @@ const (
 type Config struct {
 	// BaseURL is the API of one node, such as https://pve1.example:8006. It serves requests about the whole cluster
 	// and about nodes without their own URL. It must not be a load balancer, as two related requests must see the same
-	// copy of the cluster's state. Plain http is accepted only for loopback addresses. Another node can stand in for
+	// copy of the cluster's state. Plain http is accepted only for loopback addresses. A fallback node can take over
 	// requests about the cluster: see inventory.Cluster.ChooseFront.
 	BaseURL string
 	// Nodes are the URLs by node. A request about a listed node goes directly to it, so that no other node can deliver

@@ -13,7 +13,7 @@ import (
 )
 
 // FrontNode returns the node that answers calls about the whole cluster. It is always the usual node, because its name is part of the
-// target that people sign: with a stand-in's name, the same call would get a second request, and could run twice.
+// target that people sign: with a fallback node's name, the same call would get a second request, and could run twice.
 func (h *Host) FrontNode(ctx context.Context) (string, error) {
 	state, err := h.State(ctx, h.Front)
 	if err == nil && state.Local == "" {

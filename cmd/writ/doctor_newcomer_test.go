@@ -169,8 +169,8 @@ func TestDoctorWithoutHost(t *testing.T) {
 		},
 		"a host only at the nodes' addresses": {
 			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_URL", "https://127.0.0.1:1") },
-			"stand-in",
-			[]string{"node pve1 stands in", "connection refused", "correct host.proxmox.url"},
+			"fallback",
+			[]string{"using the fallback node pve1", "connection refused", "correct host.proxmox.url"},
 			false,
 		},
 		"a token that the host does not know": {

@@ -356,7 +356,7 @@ const (
 
 	beforeAdvice     = "a67e5631" // its resolutions have no evidence
 	beforePromptLook = "2ea8fb58" // only people end an op with an unknown effect
-	beforeStandIn    = "7941765a" // it trusts a prompt look after a rollback, and only uses one node of the cluster
+	beforeFallback   = "7941765a" // it trusts a prompt look after a rollback, and only uses one node of the cluster
 )
 
 // TestUpgrade runs testdata/upgrade/*.txtar: what docs/upgrade.md promises, with the program of
@@ -368,7 +368,7 @@ func TestUpgrade(t *testing.T) {
 	must(t, requireTools("ssh-keygen"))
 	for release, patterns := range map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
-		beforeAdvice: {"fourteenth/*"}, beforePromptLook: {"fifteenth/*"}, beforeStandIn: {"sixteenth/*"},
+		beforeAdvice: {"fourteenth/*"}, beforePromptLook: {"fifteenth/*"}, beforeFallback: {"sixteenth/*"},
 	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()

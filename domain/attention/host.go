@@ -19,7 +19,7 @@ func OfLostQuorum() Entry {
 	}
 }
 
-// OfLoneNode is the entry of a node that answers without a cluster, although several nodes are configured, and none can stand in.
+// OfLoneNode is the entry of a node that answers without a cluster, although several nodes are configured, and none can replace it.
 // Every caller may see it, so it names no node.
 func OfLoneNode() Entry {
 	return Entry{
@@ -28,11 +28,11 @@ func OfLoneNode() Entry {
 	}
 }
 
-// OfStandIn is the entry of a node that stands in for the usual one.
-func OfStandIn(node string) Entry {
+// OfFallback is the entry of a fallback node that is in use.
+func OfFallback(node string) Entry {
 	return Entry{
-		Kind: Node, Subject: "stand-in", Notify: IfLasting, NeedsHost: true,
-		Text:   "Node " + node + " stands in for the node of host.proxmox.url, which is unreachable or has no quorum",
+		Kind: Node, Subject: "fallback", Notify: IfLasting, NeedsHost: true,
+		Text:   "The node of host.proxmox.url is unreachable or has no quorum, so writ is using the fallback node " + node,
 		Remedy: "Bring that node back. Until then, cluster-wide changes that need approval are refused. " + RunDoctor,
 	}
 }

@@ -26,7 +26,7 @@ type Client struct {
 	// Front is the usual node, at Options.BaseURL. It never changes, and may be lost: ask [Client.ActiveFront] about the cluster.
 	Front Endpoint
 	Nodes map[string]Endpoint
-	// PickFront returns Front, or a node that stands in for it. Optional; set it before the first request.
+	// PickFront returns Front, or a fallback node. Optional; set it before the first request.
 	PickFront func(context.Context) Endpoint
 
 	pools    map[string]pools // by address, because each may have its own certificates
@@ -137,7 +137,7 @@ func (c *Client) Close() {
 
 // At returns the node's own endpoint if its URL is known, and otherwise the usual node, which forwards requests.
 //
-// At ignores a stand-in. Callers remember which node answers at the result, and only a guest's own node may confirm a fence.
+// At ignores a fallback node. Callers remember which node answers at the result, and only a guest's own node may confirm a fence.
 func (c *Client) At(node string) Endpoint {
 	if e, ok := c.Nodes[node]; ok {
 		return e

@@ -20,7 +20,7 @@ type EndpointCheck struct {
 	Err         error
 }
 
-// CheckEndpoints checks the front node, which may be a stand-in, and then the URL of each configured node.
+// CheckEndpoints checks the front node, which may be a fallback node, and then the URL of each configured node.
 func (cl *Cluster) CheckEndpoints(ctx context.Context) []EndpointCheck {
 	return cl.checkEndpoints(ctx, cl.ActiveFront(ctx), true)
 }

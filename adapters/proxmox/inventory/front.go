@@ -13,7 +13,7 @@ import (
 )
 
 // This file chooses the front node, which answers questions about the whole cluster. That is the usual node, at api.Client.Front,
-// unless another one stands in for it.
+// or a fallback node while the usual one is lost.
 //
 // A switch proves nothing about an attempt, and changes nothing for one. Its request, its token and the confirmation of its fence go to
 // api.Client.At, which ignores the choice. No request is repeated because of a switch.
@@ -24,8 +24,8 @@ const ChooseFrontEvery = 10 * time.Second
 // frontTimeout is how long a node may take to prove that it can be the front node.
 const frontTimeout = 10 * time.Second
 
-// A StandIn is a node that is the front node in place of the usual one.
-type StandIn struct {
+// A Fallback is a node that is the front node in place of the usual one.
+type Fallback struct {
 	Node string
 	Why  error // why the usual node has failed its last check
 }
@@ -37,8 +37,8 @@ type FrontChoice struct {
 }
 
 type frontChosen struct {
-	standIn StandIn  // zero for the usual node
-	failed  []string // the addresses that have failed their check
+	fallback Fallback // zero for the usual node
+	failed   []string // the addresses that have failed their check
 }
 
 // NewFrontChoice returns a choice that hasn't been made yet.
@@ -63,19 +63,19 @@ func (cl *Cluster) ChooseFrontAtFirstUse(choice *FrontChoice) {
 }
 
 func (cl *Cluster) chosenFront(context.Context) api.Endpoint {
-	if standIn, ok := cl.StandIn(); ok {
-		return cl.Nodes[standIn.Node]
+	if fallback, ok := cl.Fallback(); ok {
+		return cl.Nodes[fallback.Node]
 	}
 	return cl.Front
 }
 
-// StandIn returns the node that stands in for the usual one, or false if none does. It sends nothing.
-func (cl *Cluster) StandIn() (StandIn, bool) {
-	standIn := cl.front.current().standIn
-	return standIn, standIn.Node != ""
+// Fallback returns the fallback node, or false if the usual node is in use. It sends nothing.
+func (cl *Cluster) Fallback() (Fallback, bool) {
+	fallback := cl.front.current().fallback
+	return fallback, fallback.Node != ""
 }
 
-// ChooseFront chooses the usual node if it has quorum, and otherwise the first node, by name, that can stand in. If none can, the front
+// ChooseFront chooses the usual node if it has quorum, and otherwise the first node, by name, that can replace it. If none can, the front
 // node stays. ChooseFront sends nothing unless several nodes are configured.
 func (cl *Cluster) ChooseFront(ctx context.Context) { cl.chooseInTurn(ctx, true) }
 
@@ -114,14 +114,14 @@ func (cl *Cluster) choose(ctx context.Context) frontChosen {
 	}
 	asking.Wait()
 
-	chosen := frontChosen{standIn: cl.front.current().standIn, failed: []string{cl.Front.URL.Host}}
+	chosen := frontChosen{fallback: cl.front.current().fallback, failed: []string{cl.Front.URL.Host}}
 	for i, node := range others {
 		if failures[i] != nil {
 			chosen.failed = append(chosen.failed, cl.Nodes[node].URL.Host)
 		}
 	}
 	if first := slices.Index(failures, nil); first >= 0 {
-		chosen.standIn = StandIn{Node: others[first], Why: why}
+		chosen.fallback = Fallback{Node: others[first], Why: why}
 	}
 	return chosen
 }

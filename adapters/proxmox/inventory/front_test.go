@@ -49,7 +49,7 @@ func wantFront(ctx context.Context, t *testing.T, h *proxmox.Host, node string) 
 	}
 }
 
-func TestAnotherNodeStandsInUntilUsualNodeReturns(t *testing.T) {
+func TestFallbackIsUsedUntilUsualNodeReturns(t *testing.T) {
 	t.Parallel()
 	for name, loss := range nodeLosses {
 		t.Run(name, func(t *testing.T) {
@@ -57,8 +57,8 @@ func TestAnotherNodeStandsInUntilUsualNodeReturns(t *testing.T) {
 			r.Node("pve1", loss)
 			r.Host.ChooseFront(ctx)
 			wantFront(ctx, t, r.Host, "pve2")
-			if standIn, ok := r.Host.StandIn(); !ok || standIn.Node != "pve2" || standIn.Why == nil {
-				t.Errorf("got %+v, want pve2 and a reason", standIn)
+			if fallback, ok := r.Host.Fallback(); !ok || fallback.Node != "pve2" || fallback.Why == nil {
+				t.Errorf("got %+v, want pve2 and a reason", fallback)
 			}
 			if _, err := r.Host.Version(ctx); err != nil {
 				t.Errorf("a typed read: %v", err)
@@ -71,7 +71,7 @@ func TestAnotherNodeStandsInUntilUsualNodeReturns(t *testing.T) {
 	}
 }
 
-func TestLostNodeDoesNotStandIn(t *testing.T) {
+func TestLostNodeDoesNotBecomeFallback(t *testing.T) {
 	t.Parallel()
 	for name, loss := range nodeLosses {
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestLostNodeDoesNotStandIn(t *testing.T) {
 	}
 }
 
-func TestOnlyConfiguredMemberStandsIn(t *testing.T) {
+func TestOnlyConfiguredMemberBecomesFallback(t *testing.T) {
 	t.Parallel()
 	r := threeNodes(t)
 	foreign, _ := newCluster(t, "pve2", "other")
@@ -115,7 +115,7 @@ func TestOnlyConfiguredMemberStandsIn(t *testing.T) {
 	}
 }
 
-func TestSurvivorOfTwoNodesStandsIn(t *testing.T) {
+func TestSurvivorOfTwoNodesBecomesFallback(t *testing.T) {
 	t.Parallel()
 	r, _ := newCluster(t, "pve1", "pve2")
 	r.Node("pve1", switchedOff)

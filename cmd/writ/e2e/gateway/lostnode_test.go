@@ -139,7 +139,7 @@ func TestDestroyRunsWhileUsualNodeIsLost(t *testing.T) {
 				if exit := w.Approved(newestRequest(w.World, 202), upid); exit != "OK" {
 					t.Errorf("the destroy ended with %s", exit)
 				}
-				if got := w.status(); !strings.Contains(got, "Node pve2 stands in") || strings.Contains(got, "can't reach") {
+				if got := w.status(); !strings.Contains(got, "fallback node pve2") || strings.Contains(got, "can't reach") {
 					t.Errorf("status: got %s", got)
 				}
 
@@ -148,7 +148,7 @@ func TestDestroyRunsWhileUsualNodeIsLost(t *testing.T) {
 				if got := w.answeringNode(); got != "pve1" {
 					t.Errorf("after the return, the gateway leads to %q", got)
 				}
-				if got := w.status(); strings.Contains(got, "stands in") {
+				if got := w.status(); strings.Contains(got, "fallback node") {
 					t.Errorf("status after the return: got %s", got)
 				}
 				if n := countSent(w.World, "DELETE", "/nodes/pve2/qemu/202"); n != 1 {
@@ -165,7 +165,7 @@ func TestCommandsWorkWhileUsualNodeIsOff(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.changeNode("pve1", nodeOff)
-		if got := w.doctor(); !strings.Contains(got, "node pve2 stands in for "+w.Conf.Host.Proxmox.URL) {
+		if got := w.doctor(); !strings.Contains(got, "using the fallback node pve2 instead of "+w.Conf.Host.Proxmox.URL) {
 			t.Errorf("doctor: got %s", got)
 		}
 
@@ -229,7 +229,7 @@ func TestChangeIsNotSentAgainAfterSwitch(t *testing.T) {
 	})
 }
 
-func TestChangeOfLocalhostDoesNotReachStandIn(t *testing.T) {
+func TestChangeOfLocalhostDoesNotReachFallback(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)

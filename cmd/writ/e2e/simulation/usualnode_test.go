@@ -14,23 +14,23 @@ import (
 // usualNode is the node of the adapter's BaseURL.
 const usualNode = "pve1"
 
-// followFront lets another node stand in, as the service does, until the process dies.
+// followFront switches to a fallback node, as the service does, until the process dies.
 func (p *process) followFront(h *proxmox.Host) {
 	if p.sim.requests != nil {
 		return // these histories last for days
 	}
 	ctx := asking(context.Background(), "choose", "the front node")
-	var before inventory.StandIn
+	var before inventory.Fallback
 	for p.Wait(ctx, inventory.ChooseFrontEvery) == nil {
 		h.ChooseFront(ctx)
-		if now, _ := h.StandIn(); now.Node != before.Node {
+		if now, _ := h.Fallback(); now.Node != before.Node {
 			p.sim.figures.Events["switches of the front node"]++
 			before = now
 		}
 	}
 }
 
-// planLossOfUsualNode makes the usual node fail once in a history with faults, for long enough that another one stands in.
+// planLossOfUsualNode makes the usual node fail once in a history with faults, for long enough that another one replaces it.
 func (w *world) planLossOfUsualNode() {
 	s := w.sim
 	d := diceFor(s.seed, "loss of the usual node", 1)

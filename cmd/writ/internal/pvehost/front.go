@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/trustfiles"
 )
 
-// ActiveEndpoint is Endpoint, but returns the node that stands in, if one does. Finding that out takes the service's API token, so
+// ActiveEndpoint is Endpoint, but returns the fallback node, if one is in use. Finding that out takes the service's API token, so
 // a user who can't read its secret gets the usual node.
 func ActiveEndpoint(ctx context.Context, c *config.Config) (*url.URL, *tls.Config, error) {
 	host, err := OpenReader(c)

@@ -200,7 +200,7 @@ var keyOf = map[string]string{ //nolint:gosec // names of keys, not secrets
 	"LaunchTimeout": "host.proxmox.timeouts.launch",
 }
 
-// New returns a host with the result of Settings. If the usual node is lost at its first use, another node stands in. Errors name
+// New returns a host with the result of Settings. If the usual node is lost at its first use, it uses a fallback node. Errors name
 // keys of the configuration.
 func New(conf proxmox.Config, log *slog.Logger) (*proxmox.Host, error) {
 	host, err := proxmox.New(conf, log)

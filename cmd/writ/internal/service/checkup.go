@@ -65,7 +65,7 @@ func (l look) lastCheckup(ctx context.Context) (checkup.Result, error) {
 
 func (l look) checkup(ctx context.Context) ([]attention.Entry, error) {
 	r, err := l.lastCheckup(ctx)
-	all := append(l.standIn(), r.Entries...) // a checkup can be minutes old
+	all := append(l.fallback(), r.Entries...) // a checkup can be minutes old
 	if err != nil || !attention.AnyNearlyFull(r.Storages) {
 		return all, err
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 )
 
-// followFront lets another node stand in while the usual one is lost, until ctx ends. It also runs on a standby.
+// followFront switches to a fallback node while the usual one is lost, until ctx ends. It also runs on a standby.
 func (s *Service) followFront(ctx context.Context) {
 	s.Host.ActiveFront(ctx) // makes the first choice, unless other work has
 
-	var before inventory.StandIn
+	var before inventory.Fallback
 	for {
-		if now, _ := s.Host.StandIn(); now.Node != before.Node {
+		if now, _ := s.Host.Fallback(); now.Node != before.Node {
 			s.noteSwitch(ctx, now)
 			before = now
 		}
@@ -26,12 +26,12 @@ func (s *Service) followFront(ctx context.Context) {
 }
 
 // noteSwitch logs a new front node, and renews the results that came from the previous one.
-func (s *Service) noteSwitch(ctx context.Context, to inventory.StandIn) {
+func (s *Service) noteSwitch(ctx context.Context, to inventory.Fallback) {
 	usual := s.opts.Config.Host.Proxmox.URL
 	if to.Node == "" {
 		s.opts.Log.Info("the usual node is back", "url", usual)
 	} else {
-		s.opts.Log.Warn("another node stands in for the usual one", "node", to.Node, "url", usual, "err", to.Why)
+		s.opts.Log.Warn("switched to a fallback node", "node", to.Node, "url", usual, "err", to.Why)
 	}
 
 	if watch := s.background.checkups.Load(); watch != nil {
@@ -42,9 +42,9 @@ func (s *Service) noteSwitch(ctx context.Context, to inventory.StandIn) {
 	_ = s.hostHealth.check(ctx) // it notes the result
 }
 
-func (l look) standIn() []attention.Entry {
-	if standIn, ok := l.service.Host.StandIn(); ok {
-		return []attention.Entry{attention.OfStandIn(standIn.Node)}
+func (l look) fallback() []attention.Entry {
+	if fallback, ok := l.service.Host.Fallback(); ok {
+		return []attention.Entry{attention.OfFallback(fallback.Node)}
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	}
 
 	dr.diagnosis.ok("api", "%s answers; it is node %s", first.URL, console.OrDash(first.Node))
-	dr.checkStandIn()
+	dr.checkFallback()
 	dr.checkVersion(ctx)
 	dr.checkVMIDReuse(ctx)
 	dr.checkCertificates(endpoints)
@@ -60,11 +60,11 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	dr.shared().Nodes(ctx, endpoints, func(node string) { dr.checkHistory(ctx, node) })
 }
 
-func (dr *doctor) checkStandIn() {
-	if standIn, ok := dr.host.StandIn(); ok {
-		dr.diagnosis.add(Fail, "stand-in",
+func (dr *doctor) checkFallback() {
+	if fallback, ok := dr.host.Fallback(); ok {
+		dr.diagnosis.add(Fail, "fallback",
 			"bring that node back, or correct host.proxmox.url: writ setup needs it, and so do cluster-wide changes that need approval",
-			"node %s stands in for %s: %v", standIn.Node, dr.conf.Host.Proxmox.URL, standIn.Why)
+			"using the fallback node %s instead of %s: %v", fallback.Node, dr.conf.Host.Proxmox.URL, fallback.Why)
 	}
 }
 
