@@ -12,8 +12,10 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -25,9 +27,19 @@ import (
 
 // requests returns this scene's requests that would change the host.
 func (w *world) requests() []pvesim.RequestRecord {
-	return slices.DeleteFunc(w.sim.Requests()[w.seenRequests:], func(r pvesim.RequestRecord) bool {
-		return strings.HasSuffix(r.Path, "/access/ticket") // a login
-	})
+	return slices.DeleteFunc(w.sim.Requests()[w.seenRequests:], isHousekeeping)
+}
+
+// isHousekeeping reports whether a request is a login, or maintains the service's own tokens. The service cleans up after earlier
+// scenes in the background, so on a slow machine that work can fall into any scene.
+func isHousekeeping(r pvesim.RequestRecord) bool {
+	if strings.HasSuffix(r.Path, "/access/ticket") {
+		return true
+	}
+
+	_, token, isOwnToken := strings.Cut(r.Path, "/access/users/"+simcluster.ServiceUser+"/token/")
+	beginsAttempt := r.Method == http.MethodPost && api.AttemptTokenForm.MatchString(token)
+	return isOwnToken && !beginsAttempt
 }
 
 // effects returns what really happened to guests in this scene.
@@ -75,9 +87,13 @@ func (w *world) claimAlive(text string, g pvesim.Guest) claim {
 
 // claimUntouched claims that the host got no request for a change in this scene.
 func (w *world) claimUntouched() claim {
-	c := claim{Text: "the host was not asked to change anything", Holds: len(w.requests()) == 0 && len(w.effects()) == 0}
+	requests, effects := w.requests(), w.effects()
+	c := claim{Text: "the host was not asked to change anything", Holds: len(requests) == 0 && len(effects) == 0}
 	if !c.Holds {
-		c.Found = fmt.Sprintf("%d requests, %d effects", len(w.requests()), len(w.effects()))
+		c.Found = fmt.Sprintf("%d requests, %d effects", len(requests), len(effects))
+	}
+	if len(requests) > 0 {
+		c.Found += fmt.Sprintf("; the first request is %s %s", requests[0].Method, requests[0].Path)
 	}
 	return c
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
@@ -89,6 +90,41 @@ func TestDemoClaimsCanFail(t *testing.T) {
 			if !strings.Contains(out.String(), "checks FAILED") {
 				t.Errorf("got:\n%s\nwant the end to say that claims did not hold", out.String())
 			}
+		})
+	}
+}
+
+// The service's background work can fall into any scene, so it must not decide a claim.
+func TestUntouchedHostIgnoresOnlyHousekeeping(t *testing.T) {
+	const tokens = "/access/users/" + simcluster.ServiceUser + "/token/"
+	const attempt = "w-0123456789abcdef0123456789abcdef01234567-1"
+	for _, tt := range []struct {
+		name, method, path string
+		untouched          bool
+	}{
+		{"login", http.MethodPost, "/access/ticket", true},
+		{"old token removed", http.MethodDelete, tokens + attempt, true},
+		{"old token expired", http.MethodPut, tokens + attempt, true},
+		{"trace of a keep", http.MethodPost, tokens + "k-guest-201-r3-0123456789abcdef", true},
+		{"new attempt", http.MethodPost, tokens + attempt, false},
+		{"another user's token removed", http.MethodDelete, "/access/users/alice@pve/token/laptop", false},
+		{"destroy", http.MethodDelete, "/nodes/pve1/qemu/104", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { // the host delays its answer to an unauthenticated request
+				sim, err := pvesim.New(pvesim.Options{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer sim.Close()
+
+				sim.Do(t.Context(), pvesim.Request{Method: tt.method, Path: "/api2/json" + tt.path})
+
+				w := world{sim: sim}
+				if got := w.claimUntouched(); got.Holds != tt.untouched {
+					t.Errorf("the claim holds: %t (%s), want %t", got.Holds, got.Found, tt.untouched)
+				}
+			})
 		})
 	}
 }
