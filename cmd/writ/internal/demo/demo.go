@@ -12,7 +12,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
-// timeLimit limits the whole demo, which takes a few seconds.
+// timeLimit limits the whole demo, which takes a few seconds. A machine that freezes for five seconds can fail it sooner, because the
+// servers then close the connections whose request they haven't read yet.
 const timeLimit = 2 * time.Minute
 
 // A scene is played once, and then its claims are checked.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -187,7 +188,7 @@ const deliveries = 50
 func sceneRedelivered() scene {
 	var cache pvesim.Guest
 	var doc signedop.Document
-	var done, others int
+	var done int
 	var later answer
 
 	return scene{
@@ -209,14 +210,12 @@ func sceneRedelivered() scene {
 			if err != nil {
 				return err
 			}
-			for _, a := range answers {
-				if a.Status == 200 {
-					done++
-				} else {
-					others++
-				}
+			failed := slices.DeleteFunc(answers, func(a answer) bool { return a.Status == http.StatusOK })
+			done = deliveries - len(failed)
+			w.show.say("%d submissions at once: %d got the result of the same single destroy, and %d did not", deliveries, done, len(failed))
+			if len(failed) > 0 {
+				w.show.answer("the first that did not", failed[0])
 			}
-			w.show.say("%d submissions at once: %d got the result of the same single destroy, and %d did not", deliveries, done, others)
 
 			if later, err = w.deliver(ctx, doc.Intent(), writ); err != nil {
 				return err
