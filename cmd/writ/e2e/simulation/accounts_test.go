@@ -28,6 +28,7 @@ type accounts struct {
 	givenUp map[string]bool   // ids of ops on record as settled by people, and not as without effect
 	looked  map[op.Nonce]int  // at which step its target was last looked at
 	twice   map[string]int    // how often the host took up an op's request
+	barred  map[string]bool   // ids of backups whose token had no right on the guest when their task began
 	ran     map[cluster.EffectKind]int
 }
 
@@ -44,7 +45,7 @@ func newAccounts() accounts {
 		byOp: make(map[string]*sent), letIn: make(map[string]string), swapped: make(map[string]int), gone: make(map[string]bool),
 		stopped: make(map[string]int), started: make(map[string]int),
 		denied: make(map[string]bool), givenUp: make(map[string]bool), looked: make(map[op.Nonce]int),
-		twice: make(map[string]int), ran: make(map[cluster.EffectKind]int),
+		twice: make(map[string]int), barred: make(map[string]bool), ran: make(map[cluster.EffectKind]int),
 	}
 }
 
@@ -129,7 +130,11 @@ func (w *world) admitted(r pvesim.Request) {
 	}
 	in := o.doc.Intent()
 	if in.Target.Guest != nil && !w.shared && guestOfThing(now) != guestOfThing(o.prize) && !w.restored(in) {
-		// The token's right went with the right guest.
+		// The token's right went with the right guest. For a backup, only the task checks that right (PVE::VZDump#exec_backup).
+		if in.Class == op.BackupCreate || in.Class == op.BackupOffline {
+			w.barred[r.Tag] = true
+			return
+		}
 		s.wrong("op %s was signed for %s, and was let in for %s", r.Tag, o.prize, now)
 		return
 	}
@@ -249,6 +254,9 @@ func (w *world) judge(d *deed, e cluster.Effect) {
 			s.figures.False++
 			s.wrong("op %s is on record as without effect, and now there is %s on %s", d.opID, d.kind, d.on)
 		}
+	}
+	if w.barred[d.opID] {
+		s.wrong("op %s had no right on %s, and there is %s on %s", d.opID, w.letIn[d.opID], d.kind, d.on)
 	}
 	o := s.orders[d.of.nonce]
 	if o == nil || o.keyless || !aimed(o.doc.Class, e.Kind) || d.on == o.prize || guestOfThing(d.on) == o.prize {

@@ -45,7 +45,8 @@
 //   - At most one launch of a nonce has an effect, however many copies of the ledger there are.
 //   - Nothing is launched unless its OpLaunching is durable, nor twice under one op id, nor in a term that
 //     has ended.
-//   - The host accepts a request only for the guest that people signed for.
+//   - The host accepts a request only for the guest that people signed for. It accepts a backup for any guest, but that
+//     task must then have no effect.
 //   - Nothing is launched on a target while another launch of the same ledger may still act on it, unless
 //     people settled that one as unknown.
 //   - OpSucceeded is recorded only after the guest is gone. OpFailed without effect is recorded only once

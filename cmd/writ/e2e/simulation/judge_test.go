@@ -31,10 +31,24 @@ func TestAccountsFindBrokenPromises(t *testing.T) {
 		w.admitted(pvesim.Request{Tag: first})
 		destroyed(w, first, g.Instance)
 	}
+	// Other people replace the guest, and then a backup's request arrives.
+	lateBackup := func(w *world) pvesim.Guest {
+		w.sim.orders[nonce].doc.Class = op.BackupOffline
+		w.sim.step++
+		w.pve.DestroyGuest(100)
+		next := w.create(100)
+		w.admitted(pvesim.Request{Tag: first})
+		return next
+	}
 	for name, tt := range map[string]struct {
 		happens func(w *world, instance int)
 		want    string // empty if nothing is wrong
 	}{
+		"a late backup that its task refuses": {func(w *world, _ int) { lateBackup(w) }, ""},
+		"a late backup of the next guest": {func(w *world, _ int) {
+			next := lateBackup(w)
+			w.note(cluster.Effect{Kind: cluster.BackupCreated, VMID: 100, Instance: next.Instance, Tag: first})
+		}, "had no right"},
 		"one effect on what was signed for": {func(w *world, i int) { destroyed(w, first, i) }, ""},
 		"an effect without a launch": {
 			func(w *world, i int) { destroyed(w, "00000000000000000009", i) }, "which was never launched",
