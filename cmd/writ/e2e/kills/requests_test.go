@@ -29,6 +29,7 @@ type retirement struct {
 	whileDown bool // they do so while the service is down
 	// The guest stays in the recycle bin if its day is after the test, or if the signature is for other requests.
 	later, unlisted bool
+	afterKills      int // people only make the request after this many kills
 
 	guest   pvesim.Guest
 	asked   requests.OpRequest // as listed last
@@ -226,6 +227,12 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		whileDown = append(whileDown, &retirement{recycled: true, change: change, whileDown: true})
 	}
 	all = append(all, whileDown...)
+	// Ops that are approved together launch together, so one kill can lose all their calls. These guests meet other kills.
+	const waves = 4
+	for wave := 1; wave <= waves; wave++ {
+		after := *kills * wave / (waves + 1)
+		all = append(all, &retirement{afterKills: after}, &retirement{recycled: true, afterKills: after})
+	}
 	for i, w := range all {
 		w.guest = pvesim.Guest{Node: s.cluster.node(i), Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: !w.recycled}
 		if w.recycled {
@@ -233,6 +240,7 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		}
 		s.cluster.mustSim(http.MethodPost, "guests", w.guest, &w.guest)
 	}
+	killed := 0
 	live := func(base string) {
 		ctx := t.Context()
 		open, ok := s.see(base, all)
@@ -240,6 +248,7 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 			switch r := (requests.OpRequest{}); {
 			case !ok:
 				return
+			case killed < w.afterKills:
 			case w.asked.Nonce == "":
 				s.post(ctx, base+"/v1/requests", w.request(), &r)
 			case w.change != "" && !w.changed:
@@ -262,6 +271,7 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		s.pause(time.Duration(s.rng.Int64N(int64(400 * time.Millisecond))))
 		s.kill()
 		<-ended
+		killed++
 		s.start()
 		base = s.answers()
 	}
