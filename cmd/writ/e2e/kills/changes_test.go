@@ -18,6 +18,9 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
+// initialMemory is what the simulator gives a new guest. No client sets it.
+const initialMemory = "512"
+
 // Clients change guests through the gateway while the service is killed. Each change that the host carried out is on
 // record, and none that was answered reads as failed.
 func TestKillsWhileClientsChange(t *testing.T) {
@@ -83,14 +86,21 @@ func TestKillsWhileClientsChange(t *testing.T) {
 	unknown := 0
 	for i, path := range paths {
 		var recorded, old []string
+		mayBeUnchanged := true // a kill can lose each call after its record, also the first ones
 		for _, c := range slices.Backward(changes) {
 			if c.Path != path {
 				continue
 			}
 			memory := c.Params[0]
-			if recorded = append(recorded, *memory.Value); memory.Old != nil && len(recorded) > 1 {
-				old = append(old, *memory.Old)
+			recorded = append(recorded, *memory.Value)
+			if memory.Old != nil {
+				mayBeUnchanged = mayBeUnchanged && *memory.Old == initialMemory
+				if !mayBeUnchanged {
+					old = append(old, *memory.Old)
+				}
 			}
+			mayBeUnchanged = mayBeUnchanged && c.Outcome == change.Unknown
+
 			if c.Outcome == change.Unknown {
 				unknown++
 			} else if c.Outcome != change.Done {
