@@ -103,9 +103,9 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 //
 // The table in job/steps.go names the function that decides each step.
 //
-// It returns InFlight as soon as the claim is on record, or another outcome
-// if this submission certainly does nothing. After the claim, the op goes on even if ctx ends; Wait waits for
-// its end.
+// RunSignedJob returns InFlight as soon as the claim is on record, or another outcome if this
+// submission certainly does nothing. After the claim, the op goes on even if ctx ends, and Wait
+// waits for the op's end.
 //
 // If ctx ends before the outcome of the claim is known, the answer is Unavailable, but the op may run.
 func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {
