@@ -18,7 +18,7 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
-// initialMemory is what the simulator gives a new guest. No client sets it.
+// initialMemory is the default memory of a simulated guest. The clients only set higher values.
 const initialMemory = "512"
 
 // Clients change guests through the gateway while the service is killed. Each change that the host carried out is on
@@ -86,20 +86,17 @@ func TestKillsWhileClientsChange(t *testing.T) {
 	unknown := 0
 	for i, path := range paths {
 		var recorded, old []string
-		mayBeUnchanged := true // a kill can lose each call after its record, also the first ones
+		anyDone := false // until a change is done, kills may have lost every call, so the guest may have its initial memory
 		for _, c := range slices.Backward(changes) {
 			if c.Path != path {
 				continue
 			}
 			memory := c.Params[0]
 			recorded = append(recorded, *memory.Value)
-			if memory.Old != nil {
-				mayBeUnchanged = mayBeUnchanged && *memory.Old == initialMemory
-				if !mayBeUnchanged {
-					old = append(old, *memory.Old)
-				}
+			if memory.Old != nil && (anyDone || *memory.Old != initialMemory) {
+				old = append(old, *memory.Old)
 			}
-			mayBeUnchanged = mayBeUnchanged && c.Outcome == change.Unknown
+			anyDone = anyDone || c.Outcome == change.Done
 
 			if c.Outcome == change.Unknown {
 				unknown++
