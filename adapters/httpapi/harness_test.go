@@ -206,6 +206,10 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 				t.Error("a task's log was asked for")
 				return nil, nil
 			},
+			PlanBackups: func(context.Context, int) (op.Plan, error) {
+				t.Error("a guest's backups were asked for")
+				return op.Plan{}, nil
+			},
 			Plan: func(context.Context, op.Intent) (op.Plan, error) {
 				t.Error("a plan was asked for")
 				return op.Plan{}, nil

@@ -68,11 +68,10 @@ func (d *Desk) newOrderSearch(by Caller, guest string) *orderSearch {
 }
 
 // list reads the unfinished orders first, so that it can't miss one that ends meanwhile.
-func (s *orderSearch) list(ctx context.Context) (unfinished []op.Nonce, err error) {
-	if s.desk.cfg.Unfinished != nil {
-		if unfinished, err = s.desk.cfg.Unfinished(ctx); err != nil {
-			return nil, err
-		}
+func (s *orderSearch) list(ctx context.Context) ([]op.Nonce, error) {
+	unfinished, err := s.desk.unfinishedOn(ctx, func(t op.Target) bool { return t.Guest != nil }) // a target doesn't show the name
+	if err != nil {
+		return nil, err
 	}
 
 	others, err := s.listUnsuccessful(ctx)

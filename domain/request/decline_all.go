@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -23,6 +25,8 @@ type sweep struct {
 	vmid   int
 	reason string
 	waits  bool // the guest waits, so its keep bars every order that isn't under way
+
+	stopped map[op.Nonce]bool // the orders that could still run, and now can't
 
 	declined Request // one of the orders, if there were any
 	failed   error   // the first
@@ -119,23 +123,59 @@ func (s *sweep) foundNothing() bool { return s.declined.Nonce == "" && s.failed 
 func (s *sweep) declineOpen(ctx context.Context) {
 	nonces := s.listUnfinished(ctx)
 	if !s.waits { // last, because a call can become a request
-		nonces = append(nonces, s.desk.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == s.vmid })...)
+		nonces = append(nonces, s.openRequests()...)
 	}
 	s.declineEach(ctx, nonces)
 }
 
-func (s *sweep) listUnfinished(ctx context.Context) []op.Nonce {
-	if s.desk.cfg.Unfinished == nil {
-		return nil
+func (s *sweep) openRequests() []op.Nonce {
+	return s.desk.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == s.vmid })
+}
+
+// countEnded counts those of some requests as stopped that are no longer open.
+func (s *sweep) countEnded(requests []op.Nonce) {
+	open := s.openRequests()
+	for _, n := range requests {
+		if !slices.Contains(open, n) {
+			s.stopped[n] = true
+		}
 	}
+}
+
+// finishDeclined ends the wait of the declined order's volume, if it has one, and returns that order.
+func (s *sweep) finishDeclined(ctx context.Context, epoch uint64) Request {
+	r := s.declined
+	if r.Wait == nil || r.Status == nil || keeper.IsRecordOnly(ctx) {
+		return r
+	}
+
+	_, _ = s.desk.keeper.Advance(ctx, epoch, bin.StreamOf(r.Status.Target)) // the request shows why that has failed
+	if now, err := s.desk.reload(ctx, r.Nonce); err == nil && now.Wait != nil {
+		return now
+	}
+	return r
+}
+
+func (s *sweep) listUnfinished(ctx context.Context) []op.Nonce {
 	ctx, cancel := context.WithTimeout(ctx, unfinishedTimeout)
 	defer cancel()
 
-	nonces, err := s.desk.cfg.Unfinished(ctx)
+	nonces, err := s.desk.unfinishedOn(ctx, func(t op.Target) bool { return t.Owner() == s.vmid })
 	if err != nil && s.failed == nil {
 		s.failed = unavailable("the calls and operations can't be listed: %v. If you know of one, cancel it with writ void", err)
 	}
 	return nonces
+}
+
+// unfinishedOn lists at least the open calls and the ops in flight on some targets. The backlog of other targets must not delay a no.
+func (d *Desk) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
+	switch {
+	case d.cfg.UnfinishedOn != nil:
+		return d.cfg.UnfinishedOn(ctx, wanted)
+	case d.cfg.Unfinished != nil:
+		return d.cfg.Unfinished(ctx)
+	}
+	return nil, nil
 }
 
 func (s *sweep) declineEach(ctx context.Context, nonces []op.Nonce) {
@@ -158,7 +198,8 @@ func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 		return nil
 	}
 
-	declined, err := s.desk.withdrawOne(ctx, s.by, n, s.reason)
+	// If a volume waits for this order, the host is asked about it later: the guest's other orders come first.
+	declined, err := s.desk.withdrawOne(keeper.RecordOnly(ctx), s.by, n, s.reason)
 	switch {
 	case isForbidden(err) && s.desk.hasExpiredSinceFailure(ctx, n):
 		return nil
@@ -168,6 +209,7 @@ func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 		return nil // it is void, and the keep may be about the VMID's next guest
 	}
 
+	s.stopped[n] = true
 	if s.declined.Status == nil || s.declined.Status.Remedy == "" { // people must read of a protection that a void has left
 		s.declined = declined
 	}

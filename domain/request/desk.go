@@ -85,6 +85,9 @@ type Config struct {
 	OpsIn func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
 	// Unfinished lists at least the gateway's open calls and the ops in flight. Optional: without it, a keep doesn't decline them.
 	Unfinished func(ctx context.Context) ([]op.Nonce, error)
+	// UnfinishedOn is Unfinished for the targets that a filter accepts, and reads no other orders. It includes the orders whose
+	// target it doesn't know. Optional: without it, a keep reads all unfinished orders.
+	UnfinishedOn func(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error)
 	// Attempted lists the ops on a guest, its volumes or its backups that began since a time, and are in flight or have failed without
 	// effect. It covers every event on record, or fails. Optional: without it, a keep doesn't decline the failed ones.
 	Attempted func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)

@@ -13,8 +13,12 @@ import (
 // Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its Wait
 // is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
 // since. If the guest doesn't wait, Keep declines the orders that could take its data, and returns one of them.
+//
+// With a context from [keeper.RecordOnly], Keep, Withdraw and Void don't wait until the guest has lost its marks.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
-	r, err := d.keep(ctx, by, guest, cmp.Or(reason, NoReason))
+	s := &sweep{desk: d, by: by, vmid: guest.VMID, reason: cmp.Or(reason, NoReason), stopped: make(map[op.Nonce]bool)}
+	r, err := d.keep(ctx, s, guest)
+	r.StoppedOrders = len(s.stopped)
 	return r, undecidedKeep(err)
 }
 
@@ -38,13 +42,12 @@ func undecidedKeep(err error) error {
 	return err
 }
 
-func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
+func (d *Desk) keep(ctx context.Context, s *sweep, guest op.Guest) (Request, error) {
 	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return Request{}, err
 	}
 
-	s := sweep{desk: d, by: by, vmid: guest.VMID, reason: reason}
 	g, err := d.keeper.Load(ctx, bin.GuestStream(guest.VMID))
 	if err == nil && !g.State.Active() {
 		s.initTerm(ctx, epoch) // after an upgrade, the stream may lack the guest's request
@@ -56,7 +59,10 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 
 	s.waits = g.State.Active()
 	s.run(ctx) // first, as an op would make the keep wait
-	kept, err := d.keepWaiting(ctx, epoch, by, guest, g, reason)
+
+	open := s.openRequests()
+	kept, err := d.keepWaiting(ctx, epoch, s.by, guest, g, s.reason)
+	s.countEnded(open)
 	if s.waits {
 		return kept, err
 	}
@@ -73,7 +79,7 @@ func (d *Desk) keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	if s.foundNothing() || (s.failed == nil && d.isDestroyedSince(ctx, s.declined.Status)) {
 		return kept, err
 	}
-	return s.declined, s.failed
+	return s.finishDeclined(ctx, epoch), s.failed
 }
 
 // isDestroyedSince reports whether another op has destroyed an order's guest, and no guest has taken its place. The order may be nil.

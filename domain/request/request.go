@@ -198,6 +198,8 @@ type Request struct {
 	NoBackup bool
 	// Why is the reason for the end. For an open request, it is why the op doesn't run yet.
 	Why string
+	// StoppedOrders is how many orders a keep has stopped, including this one. Only [Desk.Keep] sets it.
+	StoppedOrders int
 }
 
 // ErrNotFound means that there is no such request, or that the caller may not see it.

@@ -67,13 +67,14 @@ func (d *Desk) orderAfterLaunched(ctx context.Context, stop op.Nonce) (op.Nonce,
 // order covers that stop, no request names it.
 func (d *Desk) forcedRemovalAfter(ctx context.Context, n op.Nonce) (op.Nonce, error) {
 	stop, err := d.callOf(ctx, n)
-	if err != nil || stop == nil || stop.Intent.Target.Guest.Type != op.LXC || d.cfg.Unfinished == nil {
+	if err != nil || stop == nil || stop.Intent.Target.Guest.Type != op.LXC {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 
-	unfinished, err := d.cfg.Unfinished(ctx) // first, because a call can become a request
+	isSameGuest := func(t op.Target) bool { return t.Key() == stop.Intent.Target.Key() }
+	unfinished, err := d.unfinishedOn(ctx, isSameGuest) // first, because a call can become a request
 	if err != nil {
 		return "", err
 	}

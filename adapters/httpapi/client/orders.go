@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -97,8 +98,18 @@ func (c *Client) Request(ctx context.Context, r Request) (*requests.OpRequest, e
 // Keep takes a guest out of the recycle bin and cancels its removal. If the guest isn't waiting, Keep declines its open requests.
 // The guest's type is qemu or lxc, and the reason may be empty. It is safe to repeat.
 func (c *Client) Keep(ctx context.Context, guestType string, vmid int, reason string) (*requests.OpRequest, error) {
+	return c.keep(ctx, http.Header{}, guestType, vmid, reason)
+}
+
+// RecordKeep is like [Client.Keep], but returns as soon as the keep is on record. The guest is safe then, and the service removes the
+// marks of the recycle bin by itself. Use it for several guests, so that none waits for another. Older services answer as for Keep.
+func (c *Client) RecordKeep(ctx context.Context, guestType string, vmid int, reason string) (*requests.OpRequest, error) {
+	return c.keep(ctx, http.Header{"Prefer": {route.RespondAsync}}, guestType, vmid, reason)
+}
+
+func (c *Client) keep(ctx context.Context, header http.Header, guestType string, vmid int, reason string) (*requests.OpRequest, error) {
 	path := fmt.Sprintf("/v1/bin/%s/%d/keep", url.PathEscape(guestType), vmid)
-	return post[requests.OpRequest](ctx, c, path, http.Header{}, map[string]string{"reason": cmp.Or(strings.TrimSpace(reason), request.NoReason)})
+	return post[requests.OpRequest](ctx, c, path, header, map[string]string{"reason": cmp.Or(strings.TrimSpace(reason), request.NoReason)})
 }
 
 // Order returns the status of a request or a submitted writ. If seen is the Version of an earlier status, Order first waits up to

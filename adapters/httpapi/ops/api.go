@@ -60,6 +60,8 @@ type Config struct {
 	ReadTaskLog func(ctx context.Context, upid string) ([]string, error)
 	// Plan reads from the host what an op would destroy; nil disables the route.
 	Plan func(ctx context.Context, in op.Intent) (op.Plan, error)
+	// PlanBackups returns a plan that only has a guest's backups; nil disables the route.
+	PlanBackups func(ctx context.Context, vmid int) (op.Plan, error)
 	// ReadTarget reads the target of a new order, so that a plan can say what a writ must expect; optional.
 	ReadTarget func(ctx context.Context, in op.Intent) (op.Observed, error)
 	// Warnings returns warnings about a writ under the current policy; optional.
@@ -96,6 +98,7 @@ func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a.registerOpsList()
 	a.registerActivity()
 	a.registerPlan()
+	a.registerBackups()
 	a.registerGuests()
 	a.registerStories()
 }

@@ -228,20 +228,11 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 		return nil, wrong
 	}
 
-	select {
-	case a.plans <- struct{}{}:
-		defer func() { <-a.plans }()
-	default:
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many plans are running; retry later")
+	ctx, end, busy := a.beginPlan(ctx)
+	if busy != nil {
+		return nil, busy
 	}
-	if a.Stopping.Err() != nil {
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted")
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, planTimeout)
-	defer cancel()
-	defer context.AfterFunc(a.Stopping, cancel)()        //nolint:contextcheck // the plan also ends when the service stops
-	ctx = host.WithLook(ctx, &host.Look{Began: a.Now()}) // so that plan and expect describe the same target
+	defer end()
 
 	p, err := a.Plan(ctx, intent)
 	switch {
@@ -261,6 +252,28 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 		}
 	}
 	return &planOutput{Body: body}, nil
+}
+
+// beginPlan takes one of the slots for plans. Under the returned context, the host is asked each question once. So a plan and its
+// expect describe the same target.
+func (a *api) beginPlan(ctx context.Context) (_ context.Context, end func(), _ *route.Problem) {
+	if a.Stopping.Err() != nil {
+		return ctx, nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted")
+	}
+	select {
+	case a.plans <- struct{}{}:
+	default:
+		return ctx, nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many plans are running; retry later")
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	detach := context.AfterFunc(a.Stopping, cancel) //nolint:contextcheck // the plan also ends when the service stops
+	end = func() {
+		detach()
+		cancel()
+		<-a.plans
+	}
+	return host.WithLook(ctx, &host.Look{Began: a.Now()}), end, nil
 }
 
 // Op reverses [PlanOf], so that clients can compute the digest.

@@ -29,6 +29,8 @@ type resolveInput struct {
 }
 
 type voidInput struct {
+	route.Preference
+
 	Nonce    string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Audience string `query:"audience" maxLength:"256" doc:"The audience in the writ's document. A restored ledger needs it to recognise a writ that it has never seen."`
 	Body     struct {
@@ -118,7 +120,7 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	ans := a.RecoveryEngine.Void(ctx, n, route.CallerFrom(ctx).KeeperName(), in.Body.Reason)
+	ans := a.RecoveryEngine.Void(in.Apply(ctx), n, route.CallerFrom(ctx).KeeperName(), in.Body.Reason)
 	if ans.Outcome != job.Voided {
 		return nil, tooLate(n, ans)
 	}

@@ -28,6 +28,7 @@ type GuestWait struct {
 	Node  string    `json:"node,omitempty" doc:"The guest's present node, as of the last minute. Omitted for a volume."`
 
 	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while the guest stays in the state leaving because a lost request to destroy it may still arrive. Its marks are removed at this time."`
+	RetryAt        time.Time `json:"retry_at,omitzero" doc:"Set in the state leaving if the leader has failed to remove the marks: when it tries again, at the latest."`
 	Missing        []string  `json:"missing,omitempty" nullable:"false" doc:"Files that a kept guest's configuration names, but that are missing from its storages."`
 }
 
@@ -35,10 +36,20 @@ func waitOf(w *request.Wait) *GuestWait {
 	if w == nil {
 		return nil
 	}
-	return &GuestWait{
+
+	shown := &GuestWait{
 		State: string(w.State), At: w.At.UTC(), Day: w.Day.UTC(), Cause: string(w.Cause), Why: w.Why,
 		Since: w.Since.UTC(), Node: w.Node, ProtectedUntil: w.ProtectedUntil.UTC(), Missing: w.Missing,
 	}
+	if w.State == bin.StateLeaving {
+		shown.RetryAt = w.RetryAt.UTC()
+	}
+	return shown
+}
+
+// IsLosingMarks reports whether the guest is kept, and nothing is known to hold up the removal of its marks. The wait may be nil.
+func (w *GuestWait) IsLosingMarks() bool {
+	return w != nil && bin.State(w.State) == bin.StateLeaving && w.ProtectedUntil.IsZero() && w.RetryAt.IsZero() //nolint:forbidigo // the status has no such detail
 }
 
 // A StorageSpace is the size of some disks on one storage.
@@ -159,6 +170,8 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 }
 
 type keepInput struct {
+	route.Preference
+
 	Type string `path:"type" enum:"qemu,lxc" doc:"The guest's type."`
 	VMID int    `path:"vmid" minimum:"100" maximum:"999999999" doc:"The guest's number."`
 	Body struct {
@@ -168,7 +181,7 @@ type keepInput struct {
 
 func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, error) {
 	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		r, err := a.desk.Keep(ctx, keeper(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
+		r, err := a.desk.Keep(in.Apply(ctx), keeper(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
 		if errors.Is(err, request.ErrNotFound) {
 			err = route.NewProblem(
 				http.StatusNotFound, route.NotFound,

@@ -40,6 +40,7 @@ type OpRequest struct {
 	NotBefore   time.Time `json:"not_before" doc:"The operation doesn't run before this time."`
 	ExpiresAt   time.Time `json:"expires_at" doc:"When the request expires unless it has run. This is when its document expires, or a day after the request was made if its guest only enters the recycle bin with the first approval."`
 
+	StoppedOrders    int               `json:"stopped_orders,omitzero" doc:"Only in the response to a keep: how many orders it has stopped, including this one."`
 	StoppedRotations []StoppedRotation `json:"stopped_rotations,omitempty" nullable:"false" doc:"Only in the response to a keep: the tools that can no longer delete the guest's snapshots."`
 
 	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"The earliest time at which the operation runs. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`

@@ -79,6 +79,8 @@ type signatureInput struct {
 }
 
 type withdrawInput struct {
+	route.Preference
+
 	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce. If the caller may see it on record, any id that writ shows for it is enough."`
 	Body  struct {
 		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason. It is recorded for people and auditors."`
@@ -293,7 +295,7 @@ func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestO
 		return nil, p
 	}
 	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		return a.desk.Withdraw(ctx, keeper(ctx), n, in.Body.Reason)
+		return a.desk.Withdraw(in.Apply(ctx), keeper(ctx), n, in.Body.Reason)
 	})
 }
 
@@ -309,6 +311,7 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 		return nil, a.requestProblem(ctx, err)
 	}
 	shown := a.showRequest(ctx, &r)
+	shown.StoppedOrders = r.StoppedOrders
 	if guest := shown.Target.Guest; guest != nil && shown.OrderStatus().GuestKept() {
 		shown.StoppedRotations = a.stoppedRotations(ctx, guest.VMID)
 	}

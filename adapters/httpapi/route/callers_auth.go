@@ -69,7 +69,7 @@ type Authenticator struct {
 // NewAuthenticator makes an authenticator for the service of a ledger.
 func NewAuthenticator(cfg AuthConfig, ledger eventstore.LedgerID, log *slog.Logger, now func() time.Time) (*Authenticator, error) {
 	a := &Authenticator{cfg: cfg, ledger: ledger, log: log, now: now, limiter: newRateLimiter(cfg.RequestsPerSecond)}
-	a.urgent = newRateLimiter(max(cfg.RequestsPerSecond, minUrgentRate))
+	a.urgent = newRateLimiter(max(cfg.RequestsPerSecond, MinUrgentRate))
 	a.cfg.Clients = slices.Clone(cfg.Clients)
 	return a, a.SetTokens(cfg.Tokens)
 }

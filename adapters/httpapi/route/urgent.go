@@ -10,8 +10,8 @@ import (
 // runaway script may be reading the same list with the same token.
 const UrgentHeader = "Writ-Urgent"
 
-// minUrgentRate keeps a low rate limit from delaying a keep of many guests.
-const minUrgentRate = 100
+// MinUrgentRate is how many urgent requests a second each caller may always send. So a low rate limit doesn't delay a keep of many guests.
+const MinUrgentRate = 100
 
 // noPaths match the routes that cancel or stop an order.
 var noPaths = []string{"/v1/bin/*/*/keep", "/v1/requests/*/withdraw", "/v1/ops/*/void", "/v1/standing/*/void", "/v1/freeze"}

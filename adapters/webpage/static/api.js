@@ -15,8 +15,8 @@ export class Problem extends Error {
 // latest; what changes something may have to wait for the host.
 const patience = { GET: 40_000, POST: 180_000, DELETE: 40_000 };
 
-// get returns the parsed JSON of a response. Options are signal, which aborts the request, and
-// patience.
+// get returns the parsed JSON of a response. Options are signal, which aborts the request, headers
+// and patience.
 export const get = async (path, options) => json(await call('GET', path, undefined, options));
 
 // getText is get for answers that are no JSON.
@@ -28,6 +28,7 @@ export const post = async (path, body, options) => json(await call('POST', path,
 /**
  * insisting returns a post for one click that says no. While the service is busy or its ledger is unavailable, it repeats its requests
  * for a minute in all, even after the reader has left the view.
+ * The service answers as soon as the cancellation is on record, so that the next one doesn't wait for the host.
  * @param {(warning: string) => void} warn gets a text for the reader at the first failure
  * @returns {(path: string, body: object) => Promise<any>}
  */
@@ -38,7 +39,7 @@ export function insisting(warn) {
     for (;;) {
       const began = performance.now();
       try {
-        return await post(path, body);
+        return await post(path, body, { headers: { Prefer: 'respond-async' } });
       } catch (problem) {
         const mayPass = ['unavailable', 'busy', 'rate-limited'].includes(problem.reason);
         if (!mayPass || problem.halted || problem.damaged || problem.lasting) throw problem;
@@ -54,7 +55,7 @@ export function insisting(warn) {
 
 export const remove = async (path, options) => json(await call('DELETE', path, undefined, options));
 
-async function call(method, path, body, { signal, patience: most = patience[method] } = {}) {
+async function call(method, path, body, { signal, headers, patience: most = patience[method] } = {}) {
   const end = new AbortController();
   const stop = () => end.abort();
   const timer = setTimeout(stop, most);
@@ -64,7 +65,7 @@ async function call(method, path, body, { signal, patience: most = patience[meth
   try {
     answer = await fetch(path, {
       method, signal: end.signal, credentials: 'same-origin', cache: 'no-store', redirect: 'error',
-      headers: { Accept: 'application/json', ...(body === undefined ? {} : { 'Content-Type': 'application/json' }) },
+      headers: { Accept: 'application/json', ...headers, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }) },
       body: body === undefined ? undefined : JSON.stringify(body),
     });
     text = await answer.text();

@@ -3,6 +3,7 @@
 import { insisting, textOf } from './api.js';
 import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
+import { awaitMarks, callEach } from './keepmany.js';
 import { reachOfNo } from './lateno.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
@@ -26,9 +27,27 @@ export const isMoving = g => isLeaving(g) || guestState(g) === 'entering';
 
 // keptText says what a keep has done, by the state that the service has recorded.
 export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
+  if (state === 'gone') return `${targetText(g)} can’t be kept: it was destroyed outside writ, or by another operation.`;
   const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why, g.name);
   const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
   return `${targetText(g)} ${done}. ${more}`.trim();
+}
+
+// resultText says what became of a guest. `plain` is true if that needs no more words than “kept”.
+function resultText({ g, kept, failure }) {
+  if (!kept) return { text: failure };
+  const { wait, stopped_orders: stopped } = kept;
+  if (!wait) return { text: `${targetText(g)} no longer waited, so it isn’t protected. Its open orders are declined.` };
+  const count = stopped > 1 ? ` The keep has stopped ${stopped} orders.` : '';
+  return { text: keptText(g, wait, noReason) + count, plain: wait.state === 'kept' && wait.why === noReason && !count };
+}
+
+// progressText says which guests are safe, while they are losing their marks.
+function progressText(results, done, total) {
+  const safe = results.filter(r => r.kept?.wait), others = results.filter(r => !r.kept?.wait);
+  const who = results.length === 1 ? `${targetText(results[0].g)} is` : `${safe.length} of ${results.length} guests are`;
+  const count = total > 1 ? `: ${done} of ${total} are done` : '';
+  return [`${who} safe.`, ...others.map(r => resultText(r).text), `writ is removing the marks of the recycle bin${count}.`].join(' ');
 }
 
 // rotationWarning names the tools that some keeps stop, and the command that lets them go on. It is empty if there are none.
@@ -71,35 +90,41 @@ export function keeper({ session, signal }, draw, look) {
   const keeping = new Set();
   let said = '';
 
+  function say(text) {
+    said = text;
+    if (!signal.aborted) draw();
+  }
+
   // keepOne ends the guest's wait, whichever order it has by now. Repeating that is safe.
   async function keepOne(g, post) {
     try {
       const { type, vmid } = g.target.guest;
-      const kept = await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }), { wait } = kept;
-      return { kept, text: keptText(g, wait, noReason), plain: wait.state === 'kept' && wait.why === noReason };
+      return { g, kept: await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }) };
     } catch (problem) {
       const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
       const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
-      return { text: `${targetText(g)}: ${textOf(problem)}${again}` };
+      return { g, failure: `${targetText(g)}: ${textOf(problem)}${again}` };
     }
   }
 
-  // keep keeps guests one after the other. Neither a failure nor leaving the view stops it: the other guests would be destroyed.
+  // keep first puts every keep on record. Neither a failure nor leaving the view stops that: the other guests would be destroyed.
   async function keep(...guests) {
     guests = guests.filter(g => !keeping.has(g.nonce));
     if (guests.length === 0) return;
     for (const g of guests) keeping.add(g.nonce);
     draw();
-    const results = [];
-    const post = insisting(warning => {
-      said = warning;
-      if (!signal.aborted) draw();
-    });
-    for (const g of guests) results.push(await keepOne(g, post));
+
+    const post = insisting(say);
+    const results = await callEach(guests, g => keepOne(g, post));
+
+    const answers = results.flatMap(r => r.kept ?? []);
+    await awaitMarks(answers, signal, (done, total) => say(progressText(results, done, total)));
     if (signal.aborted) return;
-    const plain = results.filter(r => r.plain), notable = results.filter(r => !r.plain);
+
+    const texts = results.map(resultText);
+    const plain = texts.filter(r => r.plain), notable = texts.filter(r => !r.plain);
     const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
-    said = `${[...notable, ...summary].map(r => r.text).join(' ')} ${rotationWarning(results.map(r => r.kept))}`.trim();
+    said = `${[...notable, ...summary].map(r => r.text).join(' ')} ${rotationWarning(answers)}`.trim();
     for (const g of guests) keeping.delete(g.nonce);
     await look().catch(draw);
   }

@@ -63,7 +63,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	k.editGuestEntry(stream, func(entry *guestEntry) {
 		entry.readWanted = entry.readWanted || u == refresh
 		if u == personActed {
-			entry.failures, entry.retryAt = 0, time.Time{}
+			entry.endPause()
 		}
 	})
 	done, err := k.takeTurn(ctx, stream)
@@ -111,7 +111,10 @@ func (a *advance) run(ctx context.Context) error {
 		case a.dropBorrowedLook(step):
 			continue
 		case step.Do == bin.Idle:
-			a.editGuestEntry(stream, func(entry *guestEntry) { entry.schedule(a.guest, step) })
+			a.editGuestEntry(stream, func(entry *guestEntry) {
+				entry.schedule(a.guest, step)
+				entry.fencedUntil = a.look.FencedUntil
+			})
 			return nil
 		case a.postpone(step), a.enqueue(ctx, step):
 			return nil

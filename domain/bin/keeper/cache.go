@@ -42,6 +42,10 @@ type guestEntry struct {
 	failures    int
 	retryAt     time.Time // the host isn't asked earlier
 
+	wasKept     bool      // its state is leaving
+	isInLine    bool      // takeUpKept is advancing it, or will do so
+	fencedUntil time.Time // as in the last look; only shown
+
 	day, orderedAt time.Time // see rankOf
 	queuedFor      []lane    // nil unless it waits for another guest's destroy
 
@@ -63,13 +67,16 @@ func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
 	entry.next, entry.why, entry.held = s.At, op.Because(s.Why), false
 	entry.updateWatch(g)
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
-		entry.failures, entry.retryAt = 0, time.Time{}
+		entry.endPause()
 	}
 	entry.clones, entry.locked = nil, false
 	if !g.State.Active() || g.State == bin.StateEntering {
 		entry.backup = nil
 	}
 }
+
+// endPause forgets the failures that have paused a guest.
+func (entry *guestEntry) endPause() { entry.failures, entry.retryAt = 0, time.Time{} }
 
 // updateWatch sets whether the host's lists matter for a guest.
 func (entry *guestEntry) updateWatch(g bin.Guest) {

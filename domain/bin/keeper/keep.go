@@ -14,7 +14,8 @@ import (
 	"github.com/writ-pve/writ/domain/refusal"
 )
 
-// Keep keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now.
+// Keep keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now. See also
+// [RecordOnly].
 func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason string) (bin.Guest, error) {
 	for {
 		e := &bin.Kept{By: by, Cause: bin.KeptByPerson, Reason: reason}
@@ -56,6 +57,10 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 
 	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
+	if IsRecordOnly(ctx) {
+		k.handOver(g)
+		return g, nil
+	}
 	if now, _ := k.advance(ctx, epoch, g.Stream, personActed); now.State == bin.StateGone {
 		return g, isGone(g)
 	}
@@ -77,8 +82,13 @@ func TooLate(g bin.Guest) error {
 		"too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
 }
 
-// attemptTimeout is how long a keep waits for the end of an attempt.
-const attemptTimeout = 5 * time.Second
+// timeoutForAttempt returns how long a keep waits for the end of an attempt. If that fails later, Reconcile still keeps the guest.
+func timeoutForAttempt(ctx context.Context) time.Duration {
+	if IsRecordOnly(ctx) {
+		return 100 * time.Millisecond // the caller has other guests to keep
+	}
+	return 5 * time.Second
+}
 
 // recordKeep voids a guest's order, and appends the keep.
 //
@@ -108,7 +118,7 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():
-		brief, cancel := context.WithTimeout(ctx, attemptTimeout)
+		brief, cancel := context.WithTimeout(ctx, timeoutForAttempt(ctx))
 		defer cancel()
 		if a := k.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed || a.Outcome == job.Voided {
 			return g, bin.ErrOutdated

@@ -166,6 +166,7 @@ type Config struct {
 type Keeper struct {
 	cfg       Config
 	busyLanes atomic.Pointer[claim] // see seemsQueued
+	leaving   chan struct{}         // a semaphore: see takeUpKept
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream
@@ -185,7 +186,10 @@ const noBin = "the recycle bin needs a service user (host.proxmox.user), which t
 
 // New returns a keeper.
 func New(cfg Config) *Keeper {
-	return &Keeper{cfg: cfg, guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: cfg.AliveAt}}
+	return &Keeper{
+		cfg: cfg, leaving: make(chan struct{}, maxLeaving),
+		guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: cfg.AliveAt},
+	}
 }
 
 // Load reads the stream of a guest or volume.

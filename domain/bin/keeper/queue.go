@@ -30,13 +30,17 @@ const (
 
 // takeUp advances a guest for Reconcile. A guest that is still being advanced stays due.
 func (k *Keeper) takeUp(ctx context.Context, epoch uint64, stream string) error {
-	if isBusy := len(k.cachedGuest(stream).lock) > 0; isBusy {
+	switch entry := k.cachedGuest(stream); {
+	case len(entry.lock) > 0:
 		return nil
-	}
-	if k.cfg.Go == nil {
+	case k.cfg.Go == nil:
 		_, err := k.advance(ctx, epoch, stream, onTime)
 		return err
+	case entry.wasKept:
+		k.takeUpKept(ctx, epoch, stream)
+		return nil
 	}
+
 	waiting, finish := context.WithCancel(ctx)
 	result := make(chan error, 1)
 	k.cfg.Go(func() {
@@ -136,6 +140,7 @@ func (k *Keeper) updateQueue(ctx context.Context, g bin.Guest) {
 	}
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.day, entry.orderedAt = g.Day, g.OrderedAt
+		entry.wasKept = g.State == bin.StateLeaving
 		delete(k.claims, g.Stream)
 		if lanes != nil {
 			k.claims[g.Stream] = claim{lanes: lanes, since: g.At}

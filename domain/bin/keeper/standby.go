@@ -32,7 +32,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 	now := k.cfg.Clock.Now()
 	step := bin.Next(g, a.look, a.terms, now)
 	if step.Do == bin.Idle || step.Routine {
-		return guestEntry{why: op.Because(step.Why), next: step.At}
+		return guestEntry{why: op.Because(step.Why), fencedUntil: a.look.FencedUntil}
 	}
 	if k.seemsQueued(ctx, g, now) {
 		return guestEntry{queuedFor: k.lanesOf(ctx, g)}

@@ -79,8 +79,8 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		says = append(says, entry.why.Text)
 	case bin.StateLeaving:
 		says = append(says, entry.why.Text)
-		if entry.failures == 0 && !entry.woken {
-			w.ProtectedUntil = entry.next // only shown; bin.Next decides by the fences on record
+		if k.cfg.Clock.Now().Before(entry.fencedUntil) {
+			w.ProtectedUntil = entry.fencedUntil // only shown; bin.Next decides by the fences on record
 		}
 	case bin.StateKept:
 		w.Missing = g.Left.Missing

@@ -13,10 +13,11 @@ import { dayText, time } from '../time.js';
 import { askerText, capital, countText, guestState, guestWhy, holdText, kindText, lacksApproval, runsAt, targetText } from '../words.js';
 
 const soon = 2 * 86_400_000; // ms
+const guestsPerCall = 25; // as many as GET /v1/backups takes
 
 export async function show(place, _params, context) {
   const { get, post, session } = context;
-  const plans = new Map(); // by request: what Proxmox VE says now, or null if it can't be read
+  const plans = new Map(); // by request: the part of a plan that has the guest's backups, or null if they can't be read
   const keep = keeper(context, draw, look), again = requester(context, draw);
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
   let offersNow = false, partial = false, unreadable = 0;
@@ -38,17 +39,26 @@ export async function show(place, _params, context) {
     return !readsPolicy || mayDestroyNow(await get('/v1/policy'), session.person ?? session.name);
   }
 
-  // findBackups asks for one guest after the other, because each answer takes the host some work. What couldn't be read
+  // findBackups asks for one group of guests after the other, because each answer takes the host some work. What couldn't be read
   // is asked again with the next look.
   async function findBackups() {
     if (asking) return;
     asking = true;
-    for (const { nonce, target: { guest } } of guests) {
-      if (plans.get(nonce) || context.signal.aborted) continue;
-      plans.set(nonce, await get(`/v1/plan?${new URLSearchParams({ class: 'guest-destroy', ...guest })}`).catch(() => null));
+    const unread = guests.filter(g => !plans.get(g.nonce));
+    while (unread.length > 0 && !context.signal.aborted) {
+      await readBackups(unread.splice(0, guestsPerCall));
       if (!context.signal.aborted) draw();
     }
     asking = false;
+  }
+
+  async function readBackups(group) {
+    const vmids = group.map(g => g.target.guest.vmid);
+    const list = await get(`/v1/backups?vmid=${vmids.join(',')}`).catch(() => ({ guests: [] }));
+    for (const { nonce, target } of group) {
+      const found = list.guests.find(({ vmid }) => vmid === target.guest.vmid);
+      plans.set(nonce, found ? { remains: found.backups, unknown: found.unknown } : null);
+    }
   }
 
   // destroyNow requests the guest's own operation without the wait, and shows the request, which people then sign.

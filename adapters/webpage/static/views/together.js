@@ -5,6 +5,7 @@ import { insisting, textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
+import { callEach } from '../keepmany.js';
 import { isAboutBackups } from '../phrases.js';
 import { knownObstacles, uncheckedWarning } from '../present.js';
 import { base64 } from '../order/bytes.js';
@@ -65,12 +66,14 @@ export async function show(place, [list], context) {
       state.said = warning;
       if (!context.signal.aborted) draw();
     });
-    for (const [i, entry] of open.entries()) {
-      Object.assign(state, { busy: `Declining: ${i + 1} of ${open.length}…`, said: '', signature: undefined });
+    let sent = 0;
+    state.said = '';
+    await callEach(open, async entry => {
+      Object.assign(state, { busy: `Declining: ${++sent} of ${open.length}…`, signature: undefined });
       if (!context.signal.aborted) draw();
       await insist(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; },
         problem => failed.push(`${targetText(entry.request)}: ${textOf(problem)}`));
-    }
+    });
     if (context.signal.aborted) return;
     Object.assign(state, {
       busy: '',

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
@@ -37,6 +38,34 @@ func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
 		if g, there := s.Sim.Guest(vmid); !there || g.Protection != (vmid == 107) {
 			t.Errorf("the host has %+v", g)
 		}
+	}
+}
+
+func TestKeepAllWaitsNeitherForHostNorForBackups(t *testing.T) {
+	s := startSiteWith(t, func(s *site) []string {
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim))
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
+	}, emptyPolicy, "alice", "bob")
+	alice, bob := s.signsIn("alice"), s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + withUndo)
+	alice.open("/")
+	for vmid := 110; vmid < 122; vmid++ {
+		s.addVM(vmid, fmt.Sprint("ci-", vmid))
+		alice.asksWhy(vmid, "cleanup")
+	}
+
+	silence, err := s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Times: -1})
+	s.must(err)
+	defer silence.Release()
+	alice.goes("#/bin")
+	alice.sees("Looking…")
+	alice.clicks("Keep all 12")
+	alice.sees("12 of 12 guests are safe", "0 of 12 are done")
+
+	silence.Release()
+	alice.sees("12 guests were kept", "The recycle bin is empty")
+	if get[bool](alice, `performance.getEntriesByType('resource').some(e => e.name.includes('/v1/plan'))`) {
+		t.Error("the page has asked for a whole plan")
 	}
 }
 

@@ -98,6 +98,9 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	if ctx.Value(urgentKey{}) != nil {
 		req.Header.Set(route.UrgentHeader, "true")
 	}
+	if ctx.Value(recordOnlyKey{}) != nil {
+		req.Header.Set("Prefer", route.RespondAsync)
+	}
 	if c.token != nil {
 		req.Header.Set("Authorization", "Bearer "+string(c.token))
 	}
@@ -265,7 +268,7 @@ func (c *Client) Post(ctx context.Context, path string, body, out any) error {
 }
 
 func (c *Client) call(ctx context.Context, method, path string, body, out any) error {
-	r, err := c.Do(ctx, method, path, body)
+	r, err := c.doOnce(ctx, method, path, body)
 	if err != nil {
 		return err
 	}

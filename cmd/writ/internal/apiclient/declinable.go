@@ -44,14 +44,15 @@ func (o NamedOrder) String() string {
 }
 
 // FindToDecline returns the order with an id, or a guest's orders. With an error, it may still return the guest's open request.
-func (c *Client) FindToDecline(ctx context.Context, given string) (Selection, error) {
+// Only the host knows that a guest was renamed since its orders. It is asked if askHost is true, and no order has that name.
+func (c *Client) FindToDecline(ctx context.Context, given string, askHost bool) (Selection, error) {
 	if !IsID(given) {
-		return c.findOrdersOfGuest(ctx, given)
+		return c.findOrdersOfGuest(ctx, given, askHost)
 	}
 
 	n, err := c.FindOrder(ctx, given)
 	if errors.Is(err, ErrUnknownID) { // a guest's name or VMID can look like an id
-		if found, err := c.findOrdersOfGuest(ctx, given); len(found.Orders) > 0 {
+		if found, err := c.findOrdersOfGuest(ctx, given, askHost); len(found.Orders) > 0 {
 			return found, err
 		}
 		err = c.MentionRestore(ctx, err)
@@ -63,8 +64,8 @@ func (c *Client) FindToDecline(ctx context.Context, given string) (Selection, er
 }
 
 // findOrdersOfGuest selects the orders of the one guest that a name or VMID stands for.
-func (c *Client) findOrdersOfGuest(ctx context.Context, guest string) (Selection, error) {
-	all, err := c.listOrdersOfGuest(ctx, guest)
+func (c *Client) findOrdersOfGuest(ctx context.Context, guest string, askHost bool) (Selection, error) {
+	all, err := c.listOrdersOfGuest(ctx, guest, askHost)
 	vmids := candidateVMIDs(all)
 
 	found := Selection{IsGuest: true}
@@ -104,7 +105,7 @@ func candidateVMIDs(orders []NamedOrder) map[int]bool {
 }
 
 // listOrdersOfGuest returns the only open request for a name or VMID, and the orders that are queued, running or can be repeated.
-func (c *Client) listOrdersOfGuest(ctx context.Context, guest string) (all []NamedOrder, _ error) {
+func (c *Client) listOrdersOfGuest(ctx context.Context, guest string, askHost bool) (all []NamedOrder, _ error) {
 	open, err := c.openRequestOf(ctx, guest) // first, because it can become one of the others
 	if err != nil {
 		return nil, err
@@ -119,7 +120,7 @@ func (c *Client) listOrdersOfGuest(ctx context.Context, guest string) (all []Nam
 	}
 
 	others, err := c.declinable(ctx, guest)
-	if err == nil && len(all)+len(others) == 0 {
+	if err == nil && askHost && len(all)+len(others) == 0 {
 		others, err = c.declinableUnderOldName(ctx, guest)
 	}
 	if err != nil {

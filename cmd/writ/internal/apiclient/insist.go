@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -18,11 +19,13 @@ const (
 	insistPause = time.Second
 )
 
-// An insistence is shared by all calls of one command. It is not safe for concurrent use.
+// An insistence is shared by all calls of one command.
 type insistence struct {
 	console *console.Console
 	warning string
-	until   time.Time // zero before the first failure
+
+	first sync.Once
+	until time.Time // zero before the first failure
 }
 
 type (
@@ -49,12 +52,12 @@ func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
 	if p.Halted || p.Damaged || p.Lasting { // a retry wouldn't help
 		return false
 	}
-	if in.until.IsZero() {
+	in.first.Do(func() {
 		in.until = began.Add(insistFor)
 		if !in.console.JSON {
 			fmt.Fprintf(in.console.Err, "Warning: %s.\nThe service can't confirm it now: %s.\nTrying again for up to a minute.\n",
 				in.warning, console.Safe(console.Plain(cmp.Or(p.Cause, p.Detail))))
 		}
-	}
+	})
 	return time.Until(in.until) > insistPause+time.Since(began) && clock.System{}.Wait(ctx, insistPause) == nil
 }

@@ -55,7 +55,7 @@ func TestGuestNamesTheRequestThatIncludesItsShutdown(t *testing.T) {
 func TestFindToDeclinePointsToKeepIfGuestHasNoOrder(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		c := &Client{HTTP: http.DefaultClient, Base: writtest.Answers(t, map[string]string{"/v1/requests": `{"requests":[]}`, "/v1/orders/declinable": `{"orders":[]}`})}
-		if _, err := c.FindToDecline(t.Context(), "db-2"); err == nil || !strings.Contains(err.Error(), "writ keep") {
+		if _, err := c.FindToDecline(t.Context(), "db-2", true); err == nil || !strings.Contains(err.Error(), "writ keep") {
 			t.Errorf("got %v, want advice to use writ keep", err)
 		}
 	})

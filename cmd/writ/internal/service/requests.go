@@ -52,7 +52,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		},
 		Ended:     orderview.Reader(s.views.of(orderview.View{}), s.Store),
 		Attempted: ops.Attempted, Unsuccessful: ops.Unsuccessful, Repeats: s.clients.Repeats,
-		InBin: s.views.bin.Current, Unfinished: s.unfinished, OpsIn: ops.InState,
+		InBin: s.views.bin.Current, UnfinishedOn: s.unfinishedOn, OpsIn: ops.InState,
 		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
 		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,
@@ -99,14 +99,23 @@ func (s *Service) droppedCalls(ctx context.Context) (map[string][]time.Time, err
 	return requests.New(s.views.of(requests.View{}), s.Store).DroppedCalls(ctx)
 }
 
-// unfinished lists the open calls, and then the ops in flight, so that it can't miss a call that becomes an op.
-func (s *Service) unfinished(ctx context.Context) ([]op.Nonce, error) {
-	calls, err := s.openCalls(ctx, clock.System{}.Now())
-	var nonces []op.Nonce
+// unfinishedOn lists the open calls on some targets, and then their ops in flight, so that it can't miss a call that becomes an op.
+func (s *Service) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
+	calls, err := requests.New(s.views.of(requests.View{}), s.Store).OpenCallsOn(ctx, clock.System{}.Now(), wanted)
+
+	var items []recoveryqueue.Item
 	unread := s.views.of(&recoveryqueue.Queue{}).ReadCurrent(ctx, func(view projections.ViewReader, _ eventstore.Cursor) (err error) {
-		nonces, err = recoveryqueue.New(view).Nonces(ctx)
+		items, err = recoveryqueue.New(view).List(ctx)
 		return err
 	})
+
+	var nonces []op.Nonce
+	for _, item := range items {
+		isTargetUnknown := item.Target == op.Target{}
+		if item.Nonce != "" && (isTargetUnknown || wanted(item.Target)) {
+			nonces = append(nonces, item.Nonce)
+		}
+	}
 	for _, call := range calls {
 		nonces = append(nonces, call.Nonce)
 	}

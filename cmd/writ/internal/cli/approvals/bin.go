@@ -223,7 +223,7 @@ func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) (
 	names = expandVMIDLists(names, nil)
 	areVMIDs := strings.Trim(strings.Join(names, ""), "0123456789") == ""
 	if areVMIDs {
-		brief, cancel := context.WithTimeout(apiclient.Once(ctx), 5*time.Second)
+		brief, cancel := context.WithTimeout(apiclient.Once(ctx), briefLookup)
 		defer cancel()
 		if waiting, err := listWaiting(brief, c); err == nil {
 			return waiting, nil
@@ -232,6 +232,15 @@ func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) (
 			return nil, nil // findAmong then finds them on the host
 		}
 	}
+	return listWaiting(ctx, c)
+}
+
+// briefLookup limits how long a lookup can delay a keep that works without it.
+const briefLookup = 5 * time.Second
+
+func listWaitingBriefly(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGuest, error) {
+	ctx, cancel := context.WithTimeout(apiclient.Once(ctx), briefLookup)
+	defer cancel()
 	return listWaiting(ctx, c)
 }
 
@@ -276,6 +285,11 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 	if g, err := writfile.FindGuest(waiting, name); !errors.Is(err, writfile.ErrNoSuchGuest) {
 		return g, err
 	}
+	return findOnHost(ctx, c, name)
+}
+
+// findOnHost finds a guest that doesn't wait.
+func findOnHost(ctx context.Context, c *apiclient.Client, name string) (op.Guest, error) {
 	found, err := c.FindGuests(apiclient.Once(ctx), name)
 	if err == nil {
 		return found[0], nil

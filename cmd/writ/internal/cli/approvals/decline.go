@@ -11,10 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -70,10 +68,9 @@ Exit codes:
 
 // decline declines the orders that the arguments name. A wrong argument doesn't stop it, because the other orders would run.
 func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, reason string) error {
-	selections, unfound := findToDecline(ctx, c, args)
-	nonces := ordersIn(selections)
+	selections, results, unfound := a.declineNamed(ctx, c, args, reason)
 	namesGuest := slices.ContainsFunc(selections, func(s apiclient.Selection) bool { return s.IsGuest })
-	if len(nonces) == 0 {
+	if len(results) == 0 {
 		err := apiclient.WarnIfUnavailable(unfound, "The request wasn't declined, so "+notDeclined)
 		if namesGuest {
 			return withToolWarning(err)
@@ -81,19 +78,17 @@ func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, r
 		return err
 	}
 
-	var all outcomes
-	for _, n := range nonces {
-		o := withdrawRequest(ctx, c, n, reason, "Decline it again to be certain.")
-		if o.Problem != nil && o.Problem.Reason == route.ScopeMissing {
-			o.Code = console.ExitRefused
-		}
-		o.Order = n
+	if len(args) > 1 || len(results) > 1 {
+		a.awaitDeclined(ctx, c, results)
+	}
 
-		if err := a.addOutcome(&all, o, declinedText); err != nil {
+	var all outcomes
+	for _, o := range results {
+		if err := a.addOutcome(&all, *o, declinedText); err != nil {
 			return err
 		}
 		if namesGuest && !a.JSON {
-			fmt.Fprintf(a.Out, "  order     %.8s\n", string(n))
+			fmt.Fprintf(a.Out, "  order     %.8s\n", string(o.Order))
 		}
 	}
 
@@ -107,28 +102,6 @@ func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, r
 		return a.showOutcomes(all)
 	}
 	return a.showIncomplete(all, unfound)
-}
-
-// findToDecline returns a selection for each argument, and an error for those whose orders it hasn't all found.
-func findToDecline(ctx context.Context, c *apiclient.Client, args []string) (all []apiclient.Selection, unfound error) {
-	for _, arg := range args {
-		found, err := c.FindToDecline(ctx, arg)
-		all = append(all, found)
-		unfound = errors.Join(unfound, err)
-	}
-	return all, unfound
-}
-
-// ordersIn returns each selected order once.
-func ordersIn(selections []apiclient.Selection) (nonces []op.Nonce) {
-	for _, s := range selections {
-		for _, n := range s.Orders {
-			if !slices.Contains(nonces, n) {
-				nonces = append(nonces, n)
-			}
-		}
-	}
-	return nonces
 }
 
 // showIncomplete ends a decline that hasn't found all of its orders. That failure decides the exit code.

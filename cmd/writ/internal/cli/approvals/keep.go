@@ -39,8 +39,9 @@ and so do signed writ files that were never submitted.
 A guest that was restored from a backup made in the recycle bin has the bin's marks, but writ
 doesn't know it. Remove its protection and the line in its notes in Proxmox VE.
 
-Name several guests, or select them with --removed-by and --since. If one can't be kept, the others
-still are, and the exit code is that of the first failure.
+Name several guests, or select them with --removed-by and --since. All keeps are recorded first, and
+the command then waits while the service removes the marks. That goes on if you interrupt it. If one
+guest can't be kept, the others still are, and the exit code is that of the first failure.
 
 Exit codes:
   0  it is kept, or only its open orders are declined: the first word says which. After a lost
@@ -119,9 +120,24 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 		o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again) // an older service lacks the route
 	}
 
-	if o.Problem != nil {
+	o.judgeKeep()
+	if o.Error != "" {
+		o.Error += "; " + request.NotSafe
+	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
+		p.Detail = request.WarnNotSafe(p.Detail)
+	}
+	return o, nil
+}
+
+// judgeKeep sets the exit code and the warning of a keep, and whether its guest is safe.
+func (o *requestOutcome) judgeKeep() {
+	switch {
+	case o.Problem != nil:
 		o.Code = apiclient.ExitCodeOfVoid(o.Problem)
-	} else if o.Request != nil && !isKept(o.Request.Wait) {
+	case o.Request == nil: // the code of its error stays
+	case isKept(o.Request.Wait):
+		o.Code = console.ExitOK
+	default:
 		o.Code = console.ExitTryAgain
 	}
 
@@ -129,13 +145,6 @@ func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string
 	if isGone := o.Code == console.ExitPrecondition; !*o.Safe && !isGone {
 		o.Warning = toolWarning
 	}
-
-	if o.Error != "" {
-		o.Error += "; " + request.NotSafe
-	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
-		p.Detail = request.WarnNotSafe(p.Detail)
-	}
-	return o, nil
 }
 
 // warnIfUnavailable adds a warning if a keep couldn't even look its guests up.
@@ -166,9 +175,9 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
 	switch {
 	case onlyDeclined(r) && r.Status.Remedy != "":
-		fmt.Fprintf(w, "declined: the open orders for %s\n%s.\n", name, voidAdvice)
+		fmt.Fprintf(w, "declined: %s\n%s.\n", declinedOrdersText(r), voidAdvice)
 	case onlyDeclined(r):
-		fmt.Fprintf(w, "declined: the open orders for %s\nThe guest wasn't waiting, so it isn't protected.\n%s.\n", name, voidAdvice)
+		fmt.Fprintf(w, "declined: %s\nThe guest wasn't waiting, so it isn't protected.\n%s.\n", declinedOrdersText(r), voidAdvice)
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {
@@ -190,7 +199,23 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 			"writ goes on trying to remove them. Keep it again to try now.\n",
 			name, afterReason(wait.Why, reason))
 	}
+
+	if r.StoppedOrders > 1 && !onlyDeclined(r) {
+		fmt.Fprintf(w, "The keep has stopped %d orders.\n", r.StoppedOrders)
+	}
 	warnOfProtection(w, r)
+}
+
+// declinedOrdersText says which orders a keep has declined. Older services don't count them.
+func declinedOrdersText(r *requests.OpRequest) string {
+	name := apiclient.TargetText(r.Target, r.Name)
+	switch r.StoppedOrders {
+	case 0:
+		return "the open orders for " + name
+	case 1:
+		return "1 open order for " + name
+	}
+	return fmt.Sprintf("%d open orders, such as one for %s", r.StoppedOrders, name)
 }
 
 // afterReason returns what writ has added to the reason of a keep. If an earlier keep gave another reason, it returns the whole text.

@@ -49,11 +49,7 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 		}
 	}
 
-	var failed []error
-	for i := range list.Guests {
-		failed = append(failed, a.keepGuest(ctx, service, &list.Guests[i]))
-	}
-	if err := errors.Join(failed...); err != nil {
+	if err := a.keepGuests(ctx, service, list.Guests); err != nil {
 		return fmt.Errorf("%w\nNothing was removed. Run writ setup --undo again once writ bin lists no guest", err)
 	}
 
@@ -61,11 +57,42 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	return a.askToStop()
 }
 
-func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *requests.RecycledGuest) error {
-	name := apiclient.TargetText(g.Target, g.Name)
-	kept, failure := apiclient.Change(ctx, "", func(ctx context.Context) (*requests.OpRequest, error) {
-		return service.API().Keep(ctx, g.Target.Guest.Type, g.Target.Guest.VMID, "writ is being removed")
+// A guestToKeep is a guest in the recycle bin, with the answer to its keep.
+type guestToKeep struct {
+	*requests.RecycledGuest
+
+	kept    *requests.OpRequest
+	failure apiclient.Failure
+}
+
+// keepGuests first puts every keep on record, and then waits for the marks.
+func (a *app) keepGuests(ctx context.Context, service *apiclient.Client, guests []requests.RecycledGuest) error {
+	all := make([]*guestToKeep, len(guests))
+	for i := range guests {
+		all[i] = &guestToKeep{RecycledGuest: &guests[i]}
+	}
+
+	apiclient.CallEach(ctx, all, func(g *guestToKeep) {
+		g.kept, g.failure = apiclient.Change(ctx, "", func(ctx context.Context) (*requests.OpRequest, error) {
+			return service.API().RecordKeep(ctx, g.Target.Guest.Type, g.Target.Guest.VMID, "writ is being removed")
+		})
 	})
+
+	var answers []*requests.OpRequest
+	for _, g := range all {
+		answers = append(answers, g.kept)
+	}
+	service.AwaitMarks(ctx, a.Console, answers)
+
+	var failed []error
+	for _, g := range all {
+		failed = append(failed, a.reportKeep(g))
+	}
+	return errors.Join(failed...)
+}
+
+func (a *app) reportKeep(g *guestToKeep) error {
+	name, kept, failure := apiclient.TargetText(g.Target, g.Name), g.kept, g.failure
 	switch {
 	case failure.Problem != nil:
 		return fmt.Errorf("keep %s: %s", name, failure.Problem.Detail)

@@ -1,0 +1,27 @@
+package route
+
+import (
+	"context"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/bin/keeper"
+)
+
+// RespondAsync is the value of the header Prefer (RFC 7240) that asks for the answer as soon as a cancellation is on record.
+const RespondAsync = "respond-async"
+
+// A Preference is part of the input of each route that can keep a guest.
+type Preference struct {
+	Prefer string `header:"Prefer" example:"respond-async" doc:"With respond-async, the answer comes as soon as the cancellation is on record. The service then removes a kept guest's marks by itself."`
+}
+
+// Apply returns the context for the cancellation. It ignores unknown preferences, as the RFC demands.
+func (p Preference) Apply(ctx context.Context) context.Context {
+	for preference := range strings.SplitSeq(p.Prefer, ",") {
+		name, _, _ := strings.Cut(preference, ";")
+		if strings.EqualFold(strings.TrimSpace(name), RespondAsync) {
+			return keeper.RecordOnly(ctx)
+		}
+	}
+	return ctx
+}

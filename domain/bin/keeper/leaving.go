@@ -1,0 +1,57 @@
+package keeper
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/bin"
+)
+
+// A keep only needs the ledger, but removing the guest's marks needs the host. This file separates the two, so that no cancellation waits
+// for the host on behalf of another. Nothing here must survive a crash: the state leaving is on record, and a new leader finds it.
+
+type recordOnlyKey struct{}
+
+// RecordOnly returns a context under which a keep returns as soon as it is on record. Reconcile then removes the guest's marks.
+func RecordOnly(ctx context.Context) context.Context {
+	return context.WithValue(ctx, recordOnlyKey{}, true)
+}
+
+// IsRecordOnly reports whether a context comes from [RecordOnly].
+func IsRecordOnly(ctx context.Context) bool { return ctx.Value(recordOnlyKey{}) != nil }
+
+// maxLeaving is how many kept guests Reconcile works on at a time. Each takes about 40 calls, mostly one after the other.
+const maxLeaving = 8
+
+// handOver leaves the rest of a recorded keep to Reconcile. A person has acted, so an earlier failure delays it no longer.
+func (k *Keeper) handOver(g bin.Guest) {
+	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
+		entry.wasKept, entry.woken = true, true
+		entry.endPause()
+	})
+}
+
+// takeUpKept advances a kept guest in the background, when it is its turn. Reconcile doesn't wait for that, or a silent host and
+// many kept guests would hold up all its other work. The guest's status names an error.
+func (k *Keeper) takeUpKept(ctx context.Context, epoch uint64, stream string) {
+	var isInLine bool
+	k.editGuestEntry(stream, func(entry *guestEntry) { isInLine, entry.isInLine = entry.isInLine, true })
+	if isInLine {
+		return
+	}
+
+	k.cfg.Go(func() {
+		defer k.editGuestEntry(stream, func(entry *guestEntry) { entry.isInLine = false })
+		select {
+		case k.leaving <- struct{}{}:
+			defer func() { <-k.leaving }()
+		case <-ctx.Done():
+			return
+		}
+
+		// The wait may have been long. If the term has ended, or the guest has a new order, it stays due for the next Reconcile.
+		term := k.cfg.Engine.Leadership()
+		if term.Leads && term.Epoch == epoch && k.cachedGuest(stream).wasKept {
+			_, _ = k.advance(ctx, epoch, stream, onTime)
+		}
+	})
+}
