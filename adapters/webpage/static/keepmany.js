@@ -10,7 +10,9 @@ import { pause } from './live.js';
 
 // A browser has six connections to a server, and the page needs two for its own reads.
 const maxOpenCalls = 4;
-const patience = 60_000, shortestPause = 500; // ms
+const patience = 60_000; // ms
+// The pause between two checks grows with the guests, because a long list is work for the service.
+const shortestPause = 250, pausePerGuest = 5; // ms
 
 /**
  * callEach calls a function for each item, in their order. The calls overlap, because one guest may be busy with an operation that
@@ -49,17 +51,14 @@ export const isLosingMarks = ({ wait }) => wait?.state === 'leaving' && !wait.pr
  * @returns {Promise<void>}
  */
 export async function awaitMarks(answers, signal, progress) {
-  let pending = answers.filter(isLosingMarks), movedAt = performance.now(), rest = shortestPause;
+  let pending = answers.filter(isLosingMarks), movedAt = performance.now();
   const total = pending.length;
 
   while (pending.length > 0 && !signal.aborted && performance.now() - movedAt < patience) {
     progress(total - pending.length, total);
-    await pause(rest, signal);
+    await pause(shortestPause + pending.length * pausePerGuest, signal);
 
-    const began = performance.now();
     const stillListed = await listLosingMarks(signal);
-    rest = Math.max(shortestPause, 4 * (performance.now() - began)); // a long list is work for the service
-
     await callEach(pending.filter(kept => !stillListed.has(kept.nonce)), kept => updateWait(kept, signal));
     if (!pending.every(isLosingMarks)) movedAt = performance.now();
     pending = pending.filter(isLosingMarks);

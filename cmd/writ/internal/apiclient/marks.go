@@ -15,8 +15,9 @@ import (
 const (
 	// marksPatience is how long a command waits for the next guest to lose its marks.
 	marksPatience = time.Minute
-	// marksPause is the shortest pause between two checks.
-	marksPause = 250 * time.Millisecond
+	// The pause between two checks grows with the guests, because a long list is work for the service.
+	shortestPause = 250 * time.Millisecond
+	pausePerGuest = 5 * time.Millisecond
 	// progressEvery is the shortest time between two lines of progress.
 	progressEvery = 2 * time.Second
 )
@@ -37,12 +38,14 @@ func (c *Client) AwaitMarks(ctx context.Context, out *console.Console, answers [
 			console.Count(total, "guest", "guests"))
 	}
 
-	movedAt, saidAt, pause := time.Now(), time.Now(), marksPause
-	for len(pending) > 0 && time.Since(movedAt) < marksPatience && (clock.System{}).Wait(ctx, pause) == nil {
-		began, before := time.Now(), len(pending)
-		stillListed := c.listLosingMarks(ctx)
-		pause = max(marksPause, 4*time.Since(began)) // a long list is work for the service
+	movedAt, saidAt := time.Now(), time.Now()
+	for len(pending) > 0 && time.Since(movedAt) < marksPatience {
+		before := len(pending)
+		if (clock.System{}).Wait(ctx, shortestPause+time.Duration(before)*pausePerGuest) != nil {
+			break
+		}
 
+		stillListed := c.listLosingMarks(ctx)
 		pending = slices.DeleteFunc(pending, func(r *requests.OpRequest) bool {
 			if !stillListed[r.Nonce] && !c.updateWait(ctx, r) {
 				hidden = append(hidden, r)
