@@ -3,7 +3,6 @@ package esdb
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"slices"
 
 	"github.com/writ-pve/writ/internal/certchain"
 )
@@ -14,12 +13,7 @@ func (s *Store) Certificate() *x509.Certificate { return s.target.expiring.Load(
 
 // noteCertificate runs after the node's certificate has been verified. own is the client's chain, and may be empty.
 func (t *target) noteCertificate(state tls.ConnectionState, own []*x509.Certificate) {
-	var ends []*x509.Certificate
-	for _, chain := range state.VerifiedChains {
-		ends = append(ends, certchain.FirstToExpire(slices.Concat(chain, own)))
-	}
-
-	if len(ends) > 0 { // any one of the chains is enough
-		t.expiring.Store(slices.MaxFunc(ends, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }))
+	if end := certchain.OfLongest(state.VerifiedChains); end != nil {
+		t.expiring.Store(certchain.FirstToExpire(append([]*x509.Certificate{end}, own...)))
 	}
 }

@@ -2,6 +2,7 @@
 package certchain
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
@@ -12,13 +13,32 @@ func FirstToExpire(chain []*x509.Certificate) *x509.Certificate {
 	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
-// Of returns the chain of a key pair that was loaded with its leaf. It leaves out certificates that can't be parsed.
-func Of(pair tls.Certificate) []*x509.Certificate {
-	chain := []*x509.Certificate{pair.Leaf}
-	for _, der := range pair.Certificate[1:] {
-		if cert, err := x509.ParseCertificate(der); err == nil {
-			chain = append(chain, cert)
+// OfLongest is FirstToExpire for the verified path that lasts longest, because any one path is enough. It returns nil if there is none.
+func OfLongest(paths [][]*x509.Certificate) (first *x509.Certificate) {
+	for _, path := range paths {
+		if end := FirstToExpire(path); first == nil || end.NotAfter.After(first.NotAfter) {
+			first = end
 		}
 	}
-	return chain
+	return first
+}
+
+// Of returns the leaf of a key pair that was loaded with it, and its issuer if the pair has that. The rest is left out: clients may trust
+// a root that they reach without it, as they do after a cross-signature has expired.
+func Of(pair tls.Certificate) []*x509.Certificate {
+	var issuer *x509.Certificate
+	for _, der := range pair.Certificate[1:] {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil || !bytes.Equal(cert.RawSubject, pair.Leaf.RawIssuer) {
+			continue
+		}
+		if issuer == nil || cert.NotAfter.After(issuer.NotAfter) {
+			issuer = cert
+		}
+	}
+
+	if issuer == nil {
+		return []*x509.Certificate{pair.Leaf}
+	}
+	return []*x509.Certificate{pair.Leaf, issuer}
 }

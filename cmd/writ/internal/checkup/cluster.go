@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/internal/certchain"
 )
 
 // Quorum checks what the front node says about the quorum.
@@ -51,7 +50,7 @@ func (c *Checkup) Certificates(endpoints []inventory.EndpointCheck) {
 		}
 
 		how := "trusted by " + string(basis)
-		first := certchain.FirstToExpire(cert.Chain)
+		first := c.Trust.FirstToExpire(hosttrust.AddressOf(s.URL), cert.Chain)
 		until := console.Time(first.NotAfter)
 		switch {
 		case basis == hosttrust.ByPin && !follows:

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/metrics"
-	"github.com/writ-pve/writ/internal/certchain"
+	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 )
 
 // nodeCertificatesEvery is how often the service looks at the certificate of every node.
@@ -36,7 +36,8 @@ func (c *nodeCertificates) look(ctx context.Context) {
 		}
 		// After a failed handshake, the last certificate stays: it may have failed because it has expired.
 		if conn.Certificate != nil {
-			c.note(name, certchain.FirstToExpire(conn.Certificate.Chain).NotAfter)
+			first := c.service.trust.FirstToExpire(hosttrust.AddressOf(conn.URL), conn.Certificate.Chain)
+			c.note(name, first.NotAfter)
 		}
 	}
 }

@@ -137,7 +137,7 @@ func askHealth(ctx context.Context, transport *http.Transport, address string) (
 	defer resp.Body.Close()
 
 	if resp.TLS != nil {
-		cert = certchain.FirstToExpire(resp.TLS.PeerCertificates)
+		cert = certchain.OfLongest(resp.TLS.VerifiedChains)
 	}
 	var health httpapi.Health
 	if json.NewDecoder(io.LimitReader(resp.Body, 4096)).Decode(&health) != nil || health.Status != "ok" {
