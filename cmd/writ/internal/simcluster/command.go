@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"syscall"
 	"time"
@@ -72,6 +73,9 @@ Faults of volumes, selected by volume, such as "*vm-100-disk-0":
 				return fmt.Errorf("%w. If a cluster is already running there, use it or stop it. "+
 					"To pick a free port, pass --listen 127.0.0.1:0", err)
 			}
+			if isAboutAddress(err) {
+				return fmt.Errorf("--listen: %w. Give an address of this machine and a port, such as 127.0.0.1:8006", err)
+			}
 			return err
 		},
 	}
@@ -92,6 +96,14 @@ Faults of volumes, selected by volume, such as "*vm-100-disk-0":
 	fl.DurationVar(&f.TaskTime, "task-time", 200*time.Millisecond, "how long each stage of a task takes")
 	fl.DurationVar(&f.AuthDelay, "auth-delay", 3*time.Second, "delay before a 401 response")
 	return cmd
+}
+
+// isAboutAddress reports whether an address is malformed, unknown, or can't be listened on.
+func isAboutAddress(err error) bool {
+	if failed, ok := errors.AsType[*net.OpError](err); ok {
+		return failed.Op == "listen"
+	}
+	return errors.As(err, new(*net.AddrError)) || errors.As(err, new(*net.DNSError))
 }
 
 func (f Options) run(ctx context.Context, c *console.Console, named string) (err error) {
