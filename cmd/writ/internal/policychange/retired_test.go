@@ -107,3 +107,22 @@ func TestRestoreRevokesKeysForAllTimes(t *testing.T) {
 		}
 	}
 }
+
+// Past approvals are judged by the date, so a later one would make those after the revocation look valid.
+func TestRetirementKeepsEarlierDateOfRevocation(t *testing.T) {
+	const earlier, retired, later = "2020-01-01T00:00:00Z", "2025-01-01T00:00:00Z", "2030-01-01T00:00:00Z"
+	for before, want := range map[string]string{earlier: earlier, later: retired} {
+		path, inForce := twoPeople(t)
+		c, err := Against(path, inForce, Options{Retires: true})
+		must(t, err)
+		c.Set(`"`+before+`"`, "people", "ben", "keys", 0, "revoked_at")
+		key := inForce.Document().People["ben"].Keys[0]
+		key.RevokedAt = before
+
+		Retirement{At: time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC), Left: true}.Apply(c.Draft, "ben", 0, key)
+		must(t, c.Check())
+		if got := c.Document().People["ben"].Keys[0]; got.RevokedAt != want || got.NotAfter != want {
+			t.Errorf("revoked at %s: got %+v, want that it ends at %s", before, got, want)
+		}
+	}
+}
