@@ -68,6 +68,10 @@ func (p Params) ParseCall() (Call, error) {
 	if err := c.checkForm(); err != nil {
 		return Call{}, FieldErrorf("params.form", "%w", err)
 	}
+
+	if w := c.wording(); w != nil {
+		c.Title, c.Headline, c.Losses = w.Title, w.Headline, w.Losses
+	}
 	return c, nil
 }
 

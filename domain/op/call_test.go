@@ -91,3 +91,31 @@ func TestCallChangesCannotDeceive(t *testing.T) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
 }
+
+func TestWordsOfStorageCallSayWhatItChanges(t *testing.T) {
+	const (
+		edit, moves, forBackups = "PUT /storage/nas", "also-at-risk=x&", "content=backup%2Ciso"
+		isoDir, backupDir       = "content-dirs=iso%3Dx", "content-dirs=backup%3Dx"
+		folders, more           = "CHANGE THE FOLDERS of", "CHANGE THE FOLDERS AND BACKUP SETTINGS"
+	)
+	for _, c := range []struct {
+		call, form, old, headline string
+		disks, backups            bool
+	}{
+		{edit, "prune-backups=keep-last%3D1", forBackups, "CHANGE THE RETENTION", false, true},
+		{edit, isoDir + "&prune-backups=keep-last%3D1", forBackups + "&" + isoDir, "CHANGE THE RETENTION", false, true},
+		{edit, isoDir, moves + forBackups, folders, true, false},
+		{edit, isoDir + "&prune-backups=keep-last%3D1", moves + forBackups, more, true, true},
+		{edit, backupDir, moves + forBackups, more, true, true},
+		{edit, "delete=content-dirs", forBackups + "&" + backupDir, more, true, true},
+		{"POST /storage", "content=iso&" + isoDir + "&storage=nas", "also-at-risk=x", "ADD STORAGE nas with its own folders", true, false},
+		{"POST /storage", forBackups + "&" + isoDir + "&storage=nas", "also-at-risk=x", "ADD STORAGE nas for backups", true, true},
+	} {
+		call, err := op.Params{Call: c.call, Form: c.form, Old: c.old}.ParseCall()
+		headline, losses := call.Say(call.Headline, ""), strings.Join(call.Losses, "; ")
+		hasLosses := strings.Contains(losses, "disks") == c.disks && strings.Contains(losses, "older backups") == c.backups
+		if err != nil || !strings.HasPrefix(headline, c.headline) || !hasLosses {
+			t.Errorf("%s %s: got %q with the losses %q, %v", c.call, c.form, headline, losses, err)
+		}
+	}
+}

@@ -8,11 +8,35 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/writ-pve/writ/domain/class"
 )
 
 // The web page has its own code for these words (adapters/webpage/static/order/call.js). Tests compare both.
 
 var callPlaceholder = regexp.MustCompile(`\{[a-z-]+\}`)
+
+// wording returns the words for a call that gives a storage other content-dirs; nil for any other call. The loss of older backups is only
+// left out if the signed values rule it out.
+func (c Call) wording() *class.Wording {
+	if c.Folders == nil {
+		return nil
+	}
+
+	hadBackupFolder := strings.Contains(c.Old.Get("content-dirs"), "backup=")
+	hasBackupFolder := strings.Contains(c.Setting("content-dirs"), "backup=")
+	if !c.Old.Has(OldAlsoAtRisk) && hadBackupFolder == hasBackupFolder {
+		return nil
+	}
+
+	content := c.Setting("content")
+	mayTakeBackups := content == "" || strings.Contains(content, "backup")
+	hasRule := c.Form.Has("prune-backups") || c.Form.Has("maxfiles")
+	if (mayTakeBackups || hasRule) && (hadBackupFolder || hasBackupFolder || len(c.Changes()) > 1) {
+		return c.FoldersAndMore
+	}
+	return c.Folders
+}
 
 // Say fills in the placeholders of one of the call's texts. Target describes the target.
 func (c Call) Say(text, target string) string {

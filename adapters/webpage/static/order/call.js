@@ -64,7 +64,28 @@ export function parseCall(params) {
   const complete = Object.keys(call.must ?? {}).every(name => call.form.has(name));
   const allowed = [...call.form].every(([name, values]) => allowsParameter(call, name, values));
   if (!complete || !allowed) throw new Malformed('params.form', 'not the parameters of this call');
-  return call;
+  return { ...call, ...wording(call) };
+}
+
+/**
+ * wording returns the words for a call that gives a storage other content-dirs. The loss of older backups is only left out if the
+ * signed values rule it out.
+ * @param {{folders?: object, foldersAndMore?: object, form: Map<string, string[]>, old: Map<string, string[]>}} call
+ * @returns {object | undefined} undefined for any other call
+ */
+function wording({ folders, foldersAndMore, form, old }) {
+  if (!folders) return undefined;
+
+  /** @param {string} name */
+  const setting = name => joined(form.has(name) || deletedBy(form).includes(name) ? form.get(name) : old.get(name));
+  const hadBackupFolder = joined(old.get('content-dirs')).includes('backup%3D');
+  const hasBackupFolder = setting('content-dirs').includes('backup%3D');
+  if (!old.has('also-at-risk') && hadBackupFolder === hasBackupFolder) return undefined;
+
+  const mayTakeBackups = setting('content') === '' || setting('content').includes('backup');
+  const hasRule = form.has('prune-backups') || form.has('maxfiles');
+  const changesMore = hadBackupFolder || hasBackupFolder || changes({ form, old }).length > 1;
+  return (mayTakeBackups || hasRule) && changesMore ? foldersAndMore : folders;
 }
 
 // allowsParameter reports whether a call's form may contain this parameter with these values.
@@ -99,6 +120,9 @@ export function say(call, text, target) {
 
 const joined = values => (values ?? []).join('%2C');
 
+/** @type {(form: Map<string, string[]>) => string[]} */
+const deletedBy = form => joined(form.get('delete')).replace(/%../g, ' ').match(/[A-Za-z0-9_-]+/g) ?? [];
+
 // shown quotes a value. It stays encoded unless it only has Latin characters, none of which can deceive a signer.
 function shown(encoded) {
   try {
@@ -112,8 +136,7 @@ function shown(encoded) {
 // changes describes each setting that a call changes, with its old value. The old values leave out settings that may be
 // secret, so removing one that isn't among them may be a change, too.
 export function changes({ form, old }) {
-  const deleted = joined(form.get('delete')).replace(/%../g, ' ').match(/[A-Za-z0-9_-]+/g) ?? [];
-  const names = [...new Set([...deleted, ...form.keys()])].sort().filter(name => name !== 'delete');
+  const names = [...new Set([...deletedBy(form), ...form.keys()])].sort().filter(name => name !== 'delete');
   const unknown = names.filter(name => !form.has(name) && !old.has(name));
   const all = names.flatMap(name => {
     const now = joined(form.get(name)), before = joined(old.get(name));

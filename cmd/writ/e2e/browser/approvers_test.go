@@ -205,6 +205,8 @@ func (s *site) furnish() []hostClick {
 		{"guest-reset", "POST " + vm + "/111/status/reset", ""},
 		{"backup-offline", "POST /nodes/pve1/vzdump", "vmid=111&storage=nas&mode=stop&remove=0"},
 		{"retention-storage", "PUT /storage/local", "prune-backups=keep-last%3D2"},
+		{"folders-of-storage", "PUT /storage/local", "content-dirs=snippets%3Dimages%2F100"},
+		{"folders-and-retention", "PUT /storage/local", "content-dirs=snippets%3Dimages%2F100&prune-backups=keep-last%3D2"},
 		{"retention-job", "PUT /cluster/backup/" + job, "storage=nas&prune-backups=keep-daily%3D1"},
 		{"retention-backup", "POST /nodes/pve1/vzdump", "vmid=110&storage=nas&mode=snapshot&remove=1"},
 		{"storage-removal", "DELETE /storage/nas", ""},

@@ -83,10 +83,14 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 	}
 	file.WriteString("];\n\n// The calls that people can approve as a host-call.\nexport const calls = [\n")
 	for _, c := range class.Calls() {
-		line, err := json.Marshal(map[string]any{
+		members := map[string]any{
 			"method": c.Method, "path": c.Path, "must": c.Must, "may": c.May,
 			"open": c.Open, "title": c.Title, "headline": c.Headline, "losses": c.Losses,
-		})
+		}
+		if c.Folders != nil {
+			members["folders"], members["foldersAndMore"] = c.Folders, c.FoldersAndMore
+		}
+		line, err := json.Marshal(members)
 		if err != nil {
 			t.Fatal(err)
 		}
