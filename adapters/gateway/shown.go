@@ -47,8 +47,12 @@ type row struct {
 	Type    op.GuestType `json:"type"`
 	VMID    vmid         `json:"vmid"`
 	Name    string       `json:"name"`
+	Lock    string       `json:"lock"`
 	Members rows         `json:"members"`
 }
+
+// cloneLock marks a clone that is being made. Until it has its configuration, the host calls it "VM 801" or "CT801".
+const cloneLock = "clone"
 
 // A vmid is a number that the host sometimes writes as a string.
 type vmid int
@@ -93,7 +97,7 @@ func (r rows) guests(all []client.Guest, kind op.GuestType) []client.Guest {
 			g.Type = kind
 		}
 		// New guests have no name there yet.
-		if g.VMID > 0 && g.Name != "" && isGuestType(string(g.Type)) {
+		if g.VMID > 0 && g.Name != "" && g.Lock != cloneLock && isGuestType(string(g.Type)) {
 			all = append(all, client.Guest{Type: g.Type, VMID: int(g.VMID), Name: g.Name})
 		}
 		all = g.Members.guests(all, kind)
@@ -106,9 +110,10 @@ func guestInStatus(body []byte, g client.Guest) []client.Guest {
 	var state struct {
 		Data struct {
 			Name string `json:"name"`
+			Lock string `json:"lock"`
 		} `json:"data"`
 	}
-	if json.Unmarshal(body, &state) != nil || state.Data.Name == "" {
+	if json.Unmarshal(body, &state) != nil || state.Data.Name == "" || state.Data.Lock == cloneLock {
 		return nil
 	}
 	g.Name = state.Data.Name

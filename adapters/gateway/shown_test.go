@@ -17,8 +17,11 @@ func TestGuestsInAnswers(t *testing.T) {
 			"/cluster/resources", `{"data":[{"type":"node","node":"pve1"},{"vmid":100,"type":"qemu","name":"web-1","cpu":0.1},{"vmid":"101","type":"lxc","name":"ct"},{"vmid":102,"type":"qemu"}]}`,
 			"web-1 100 qemu, ct 101 lxc",
 		},
-		"machines of a node":   {"/nodes/pve1/qemu", `{"data":[{"vmid":100,"name":"web-1"}]}`, "web-1 100 qemu"},
-		"containers of a node": {"/nodes/pve1/lxc", `{"data":[{"vmid":"101","name":"ct","type":"lxc"}]}`, "ct 101 lxc"},
+		"a clone in the list":      {"/cluster/resources", `{"data":[{"vmid":801,"type":"qemu","name":"VM 801","lock":"clone"}]}`, ""},
+		"the state of a clone":     {"/nodes/pve1/lxc/801/status/current", `{"data":{"name":"CT801","lock":"clone"}}`, ""},
+		"a machine without a name": {"/nodes/pve1/qemu", `{"data":[{"vmid":801,"name":"VM 801","lock":"backup"}]}`, "VM 801 801 qemu"},
+		"machines of a node":       {"/nodes/pve1/qemu", `{"data":[{"vmid":100,"name":"web-1"}]}`, "web-1 100 qemu"},
+		"containers of a node":     {"/nodes/pve1/lxc", `{"data":[{"vmid":"101","name":"ct","type":"lxc"}]}`, "ct 101 lxc"},
 		"members of a pool": {
 			"/pools/ci", `{"data":{"members":[{"vmid":100,"type":"qemu","name":"web-1"},{"type":"storage"}]}}`, "web-1 100 qemu",
 		},

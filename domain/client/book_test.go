@@ -160,3 +160,35 @@ func TestProtectionCanOnlyBeUndoneForAWhile(t *testing.T) {
 		t.Errorf("after the hour: got %v, %v", until, err)
 	}
 }
+
+func TestDefaultNameOnlyCountsUntilIdentityIsKnown(t *testing.T) {
+	listed, web, nameless, db := vm("VM 911", ""), vm("web", "aaaa"), vm("", "aaaa"), vm("db", "bbbb")
+	for name, c := range map[string]struct {
+		shown    []client.Guest
+		found    client.Guest
+		recorded int
+		means    bool
+	}{
+		"a clone that the list lags behind": {[]client.Guest{web, listed, web, listed}, web, 1, true},
+		"a machine without a name":          {[]client.Guest{nameless, listed, nameless, listed}, nameless, 1, true},
+		"one that was only listed":          {[]client.Guest{listed, db}, db, 2, false},
+		"another without a name":            {[]client.Guest{web, listed}, vm("", "bbbb"), 1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShelf(t)
+				book, _ := s.book("i-1")
+				for _, g := range c.shown {
+					book.See(t.Context(), "terraform", []client.Guest{g})
+					synctest.Wait()
+				}
+
+				var m client.Meaning
+				err := book.Read(t.Context(), "terraform", func(h *client.History) { m = h.Judge(c.found, time.Now()) })
+				if got := len(s.events()); err != nil || got != c.recorded || (m.Verdict == client.Means) != c.means {
+					t.Errorf("got %d events and %+v, %v", got, m, err)
+				}
+			})
+		})
+	}
+}

@@ -11,6 +11,7 @@ package client
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -67,6 +68,12 @@ func (g Guest) hasMoreIdentityThan(o Guest) bool {
 // isPlaceholder reports whether there is neither a name nor an identity. Such a guest is one that the client was
 // about to create.
 func (g Guest) isPlaceholder() bool { return g.Name == "" && !g.Identified() }
+
+// hasOnlyDefaultName reports whether g is a row such as "VM 801". The host's lists have that name for a machine without one, and for some
+// seconds after a clone. So it says nothing against a known identity, but otherwise it is all that a client knows of its guest.
+func (g Guest) hasOnlyDefaultName() bool {
+	return g.Type == op.QEMU && !g.Identified() && g.Name == "VM "+strconv.Itoa(g.VMID)
+}
 
 // Identified reports whether more than the name is known. A uid alone doesn't count: a guest has one while it is still
 // being created, and a restore may replace the uid when it finishes.

@@ -253,7 +253,7 @@ func (h *History) newGuests(guests []Guest) []Guest {
 		if n := h.vmids[g.VMID]; !again && n != nil && len(n.sightings) > 0 {
 			known = n.sightings[len(n.sightings)-1].guest
 		}
-		if !known.isUpdatedBy(g) {
+		if !known.isUpdatedBy(g) || (known.Identified() && g.hasOnlyDefaultName()) {
 			continue
 		}
 		if last == nil {
