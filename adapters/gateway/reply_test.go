@@ -83,7 +83,7 @@ func TestErrorsDontLookLikeSuccess(t *testing.T) {
 
 func TestUPIDFormat(t *testing.T) {
 	at := time.Unix(0x6B299B03, 0)
-	s := gateway.NewUPID("pve1", "qmdestroy", "911", "root@pam!lab", at, [8]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 1})
+	s := gateway.NewUPID("pve1", "qmdestroy", "911", "root@pam!lab", at, [8]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 2})
 	if want := "UPID:pve1:7FFFFFFF:00000001:6B299B03:qmdestroy:911:root@pam!lab:"; s != want {
 		t.Fatalf("got %s, want %s", s, want)
 	}
@@ -101,6 +101,23 @@ func TestUPIDFormat(t *testing.T) {
 		if u, err := gateway.ParseUPID(bad); err == nil {
 			t.Errorf("%q is taken for %+v", bad, u)
 		}
+	}
+}
+
+func TestNumbersInTaskIDsFitInto31Bits(t *testing.T) {
+	at, ones := time.Unix(0x6B299B03, 0), [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
+	for _, s := range []string{
+		gateway.NewUPID("pve1", "qmdestroy", "911", "root@pam", at, ones),
+		gateway.NewSharedUPID("pve1", "qmshutdown", "911", "root@pam", 0xffffffff, at, ones),
+	} {
+		if u, err := gateway.ParseUPID(s); err != nil || u.PID >= 1<<31 || u.PStart >= 1<<31 {
+			t.Errorf("got %s, %v", s, err)
+		}
+	}
+
+	const earlier = "UPID:pve1:7FFFFFFF:FFFFFFFF:6B299B03:qmdestroy:911:root@pam:"
+	if u, err := gateway.ParseUPID(earlier); err != nil || !u.Ours() || u.String() != earlier {
+		t.Errorf("an earlier id reads as %+v, %v", u, err)
 	}
 }
 

@@ -32,7 +32,7 @@ const (
 // random bits.
 func NewUPID(node, taskType, id, authID string, at time.Time, unique [8]byte) string {
 	return UPID{
-		Node: node, PID: ownPIDs | binary.BigEndian.Uint32(unique[:4])>>2, PStart: uint64(binary.BigEndian.Uint32(unique[4:])),
+		Node: node, PID: ownPIDs | binary.BigEndian.Uint32(unique[:4])>>2, PStart: processStart(unique),
 		Start: at, Type: taskType, ID: id, AuthID: authID,
 	}.String()
 }
@@ -41,10 +41,13 @@ func NewUPID(node, taskType, id, authID string, at time.Time, unique [8]byte) st
 // and time.
 func NewSharedUPID(node, taskType, target, authID string, id uint32, at time.Time, unique [8]byte) string {
 	return UPID{
-		Node: node, PID: sharedPIDs | id>>3, PStart: uint64(binary.BigEndian.Uint32(unique[4:])), Start: at,
+		Node: node, PID: sharedPIDs | id>>3, PStart: processStart(unique), Start: at,
 		Type: taskType, ID: target, AuthID: authID,
 	}.String()
 }
+
+// processStart returns 31 of the random bits, because some clients parse this number as a signed 32-bit integer, too.
+func processStart(unique [8]byte) uint64 { return uint64(binary.BigEndian.Uint32(unique[4:]) >> 1) }
 
 // Shared reports whether several orders share the task, or the task is one of theirs.
 func (u UPID) Shared() bool { return u.PID/sharedPIDs == 1 }
