@@ -25,7 +25,7 @@ func (m matched) judge(judge rule) Verdict {
 		}
 	}
 	if m.on("skiplock") {
-		return refuse("skiplock: a locked guest is busy: wait until its task ends")
+		return refuse("skiplock: writ never overrides a lock: leave it out. If the guest is locked, wait until its task ends")
 	}
 	invalid := m.invalidDropped() // first, as rules may remove parameters
 	v := judge(m)

@@ -64,7 +64,7 @@ func stopsTask(m matched) Verdict {
 			if d.Takes == class.TakesNothing || !strings.Contains(upid, ":"+r.Task+":") {
 				continue
 			}
-			no := refuse("a %s would be left half done: wait until it ends, or stop it on the node itself", r.Task)
+			no := refuse("a %s would be left half done: if it is still running, wait until it ends, or stop it on the node itself", r.Task)
 			if d.Name != string(op.RestoreOverwrite) {
 				return no
 			}

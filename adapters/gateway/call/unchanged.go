@@ -31,7 +31,7 @@ func (v Verdict) WithoutRepeats(c Call, h Host) Remainder {
 	if err != nil {
 		return Remainder{c, v}
 	}
-	rest := c.without(slices.DeleteFunc(v.uncarried(c), func(name string) bool { return !c.repeats(name, now) }))
+	rest := c.without(slices.DeleteFunc(v.uncarried(c), func(name string) bool { return !c.repeats(name, now, h) }))
 
 	switch asked, err := Judge(rest).final(h); {
 	case err != nil, asked.Kind == Passes: // dropping never lets a call pass, because the host would get the repeats, too
@@ -85,12 +85,15 @@ func (v Verdict) uncarried(c Call) []string {
 var notSettings = []string{"node", "vmid", "delete", "digest", "background_delay", "skiplock"}
 
 // repeats reports whether a call sets a setting to its present value, or deletes an absent one, but not both.
-func (c Call) repeats(name string, now map[string]string) bool {
+func (c Call) repeats(name string, now map[string]string, h Host) bool {
 	old, isSet := now[name]
 	if c.lists("delete", name) {
 		return !isSet && !c.Params.Has(name)
 	}
-	return isSet && slices.Equal(c.Params[name], []string{old})
+	if len(c.Params[name]) != 1 {
+		return false
+	}
+	return (isSet && c.Params.Get(name) == old) || c.respells(name, old, h)
 }
 
 // without returns a copy of the call that neither sets nor deletes some settings.
