@@ -3,6 +3,7 @@ package orders
 import (
 	"context"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -49,3 +50,10 @@ func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) 
 //
 // Deprecated: refusals no longer name the volume, and nothing replaces this text.
 const VolumePlaceholder = "--volume ID"
+
+// Tasks returns the orders of a client, the newest first, except those that came to nothing.
+//
+// Deprecated: Use [Desk.TasksMatching].
+func (d *Desk) Tasks(ctx context.Context, clientName string, most int) ([]Task, error) {
+	return d.TasksMatching(ctx, clientName, most, func(*client.Order) bool { return true })
+}

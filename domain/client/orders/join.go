@@ -95,6 +95,10 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 				return p
 			}
 			continue
+		case before.outdated && now.Sub(before.EndAt) < rememberRefusal:
+			// People were deciding, so the standing orders that they knew don't take over. An older decline still counts.
+			p.askedAt, overtaken = later(p.askedAt, before.askedAt), true
+			continue
 		case call.by.Page && d.isAbandoned(before, now):
 			continue // people look for their click at the top of the list of tasks
 		case !call.repeats(before):

@@ -111,6 +111,8 @@ type Config struct {
 	PeekGuest func(ctx context.Context, target op.Target) (op.Observed, error)
 	// Nonces lists the requests of all callers; nil: clients only see their own tasks.
 	Nonces func(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
+	// EndIfOutdated is request.Desk.EndIfOutdated; nil: a repeated call joins its request even if the target has changed.
+	EndIfOutdated func(ctx context.Context, n op.Nonce) error
 	// OpenCalls lists the calls that are being prepared; nil: those of an earlier leader only go on when their clients poll.
 	OpenCalls func(ctx context.Context, now time.Time) ([]*client.Order, error)
 	// Status returns an order's status with the leader's findings; nil: logs don't say what holds an order up.
@@ -143,6 +145,7 @@ type Desk struct {
 	settled   map[op.Nonce]progress      // see progressOf
 	origins   map[op.Nonce]origin
 	pending   map[op.Nonce]pendingCall
+	fitChecks map[op.Nonce]fitCheck
 	waitLines map[op.Nonce][]waitLine
 	queues    map[queueKey]chan struct{} // one element for each deletion that has its turn
 	listedAt  time.Time                  // when Reconcile last read OpenCalls
@@ -156,6 +159,7 @@ func NewDesk(ctx context.Context, cfg Config) *Desk {
 		settled:   make(map[op.Nonce]progress),
 		origins:   make(map[op.Nonce]origin),
 		pending:   make(map[op.Nonce]pendingCall),
+		fitChecks: make(map[op.Nonce]fitCheck),
 		waitLines: make(map[op.Nonce][]waitLine),
 		queues:    make(map[queueKey]chan struct{}),
 	}
@@ -202,6 +206,8 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	if err != nil {
 		return Task{}, err
 	}
+
+	d.endOutdated(ctx, call)
 	t, meaning, err := d.findOrRecordOrder(ctx, &call)
 	if err != nil {
 		return Task{}, err

@@ -1,9 +1,12 @@
 package orders
 
 import (
+	"cmp"
+	"context"
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -26,4 +29,86 @@ func (call opCall) outdates(before Task, now time.Time) bool {
 	edited := x.Digest != "" && !call.seen.HasDigest(x.Digest)
 	hasNewDisk := slices.ContainsFunc(call.seen.Volumes, func(disk string) bool { return !slices.Contains(x.Volumes, disk) })
 	return before.mismatched || (call.guest != nil && (edited || hasNewDisk))
+}
+
+// A fitCheck is the last comparison of a waiting request with its target. It only saves reads of the host.
+type fitCheck struct {
+	digest string // of the guest's configuration
+	at     time.Time
+	done   chan struct{}
+}
+
+// fitCheckEvery is how often a request is compared with a guest whose configuration stays the same. A comparison can read every
+// guest, and controllers repeat their calls every ten seconds.
+const fitCheckEvery = 10 * time.Minute
+
+// endOutdated ends the waiting requests that a call would join, if they can't fit their target again. If the host is slow, the call
+// still joins: its task then ends with the reason, and the next call asks people again.
+func (d *Desk) endOutdated(ctx context.Context, call opCall) {
+	inPrune := call.by.Shared != nil && call.in.Class == op.BackupDelete                             // it would list its storage once for each backup
+	onlyOldValues := call.in.About().CarriesCall && call.guest == nil && call.in.Target.Volume == "" // other values make another call
+	if d.cfg.EndIfOutdated == nil || inPrune || onlyOldValues {
+		return
+	}
+
+	var earlier []*client.Order
+	if d.cfg.Book.Read(ctx, call.by.Client, func(h *client.History) { earlier = h.OrdersOn(call.in.Target) }) != nil {
+		return // recording the call reports that
+	}
+
+	brief, cancel := context.WithTimeout(ctx, cmp.Or(d.cfg.Patience, soon))
+	defer cancel()
+	for _, o := range earlier {
+		if !call.matches(o) {
+			continue
+		}
+		if t := d.task(ctx, o); t.Phase == Waiting && t.recycledAt.IsZero() && call.repeats(t) {
+			select {
+			case <-d.checkFit(o.Nonce, call):
+			case <-brief.Done():
+			}
+		}
+	}
+}
+
+// checkFit starts to compare a request with its target, unless that is happening or unnecessary. The channel is closed at the end.
+func (d *Desk) checkFit(n op.Nonce, call opCall) <-chan struct{} {
+	check := fitCheck{digest: call.seen.Digest, at: d.cfg.Clock.Now(), done: make(chan struct{})}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	if last, known := d.fitChecks[n]; known && last.covers(check, call) {
+		return last.done
+	}
+	if d.serviceCtx.Err() != nil {
+		return d.serviceCtx.Done()
+	}
+
+	if len(d.fitChecks) >= maxCached {
+		clear(d.fitChecks)
+	}
+	d.fitChecks[n] = check
+
+	d.active.Go(func() {
+		defer close(check.done)
+		if d.cfg.EndIfOutdated(d.serviceCtx, n) != nil { // the request stays, and the next call checks again
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			delete(d.fitChecks, n)
+		}
+	})
+	return check.done
+}
+
+// covers reports whether a check makes the next one unnecessary. The digest changes with a guest's disks and snapshots, but not with
+// a backup.
+func (c fitCheck) covers(next fitCheck, call opCall) bool {
+	select {
+	case <-c.done:
+	default:
+		return true // it is still running
+	}
+
+	sameGuest := c.digest != "" && c.digest == next.digest && call.in.Params.Archive == ""
+	return sameGuest && next.at.Sub(c.at).Abs() < fitCheckEvery
 }

@@ -167,6 +167,9 @@ func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
 		t.end("its request expired before it could run", at)
 	case s.Outcome == request.OutcomeExpired, timedOut:
 		t.end("it was not approved in time", at)
+	case in.Op.Voided != nil && in.Op.Voided.VoidedBy == request.ByChange:
+		t.end(s.Why, at)
+		t.outdated = true
 	case s.EndedBy == o.Client && !t.asked:
 		t.end(s.Why, at)
 	case s.EndedBy == o.Client: // the client may order again

@@ -50,6 +50,8 @@ type Task struct {
 	// expected is the target that people have approved. mismatched means that the last attempt found a different target.
 	expected   *signedop.Expect
 	mismatched bool
+	// outdated means that writ has ended the request, because its target changed while people were deciding.
+	outdated bool
 	// awaitsCall means that people have approved a host-call, which its client must repeat.
 	awaitsCall bool
 	// recycled means that the task has ended with its guest in the recycle bin.
@@ -117,14 +119,23 @@ func (d *Desk) Task(ctx context.Context, clientName, upid string) (Task, error) 
 	return d.clientTask(ctx, o), nil
 }
 
-// Tasks returns the orders of a client, the newest first, except those that came to nothing.
-func (d *Desk) Tasks(ctx context.Context, clientName string, most int) ([]Task, error) {
+// TasksMatching returns the newest orders of a client that match, the newest first, except those that came to nothing.
+func (d *Desk) TasksMatching(ctx context.Context, clientName string, most int, match func(*client.Order) bool) ([]Task, error) {
 	var all []*client.Order
-	if err := d.cfg.Book.Read(ctx, clientName, func(h *client.History) { all = h.Newest(most) }); err != nil {
+	if err := d.cfg.Book.Read(ctx, clientName, func(h *client.History) { all = h.Newest(math.MaxInt) }); err != nil {
 		return nil, unavailable("%v", err)
 	}
+
 	var tasks []Task
 	for _, o := range all {
+		if most <= 0 {
+			break
+		}
+		if !match(o) {
+			continue
+		}
+
+		most--
 		if t := d.clientTask(ctx, o); t.Phase != Preparing || t.delayed || d.isPreparing(o.Nonce) {
 			tasks = append(tasks, t)
 		}

@@ -52,6 +52,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Patience:        s.opts.Patience,
 		OpenCalls:       s.openCalls,
 		Status:          s.Desk.Status,
+		EndIfOutdated:   s.Desk.EndIfOutdated,
 		Nonces:          s.Desk.Nonces,
 		Log:             s.opts.Log,
 	})

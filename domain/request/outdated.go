@@ -1,0 +1,69 @@
+package request
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// ByChange voids a request whose target has changed. No caller has such a name, so the void is neither a decline nor a keep.
+const ByChange = "(change)"
+
+const whyOutdated = "its target has changed since it was requested, so people must be asked again"
+
+// EndIfOutdated reads the target of an open request, and ends the request if its document can't fit that target again. After an error,
+// it is unknown whether the document fits.
+func (d *Desk) EndIfOutdated(ctx context.Context, n op.Nonce) error {
+	epoch, err := d.leaderEpoch()
+	if err != nil {
+		return err
+	}
+	h, err := d.load(ctx, n)
+	if err != nil || h.State != StateOpen {
+		return err
+	}
+
+	if h.hasWait() { // the keeper watches a guest that waits, and people decide what becomes of it
+		if g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target)); err != nil || g.Request == n {
+			return err
+		}
+	}
+
+	if outdated, err := d.isOutdated(ctx, h); err != nil || !outdated {
+		return err
+	}
+
+	// An approval may come meanwhile. Its op finds the same change, so it doesn't matter which of the two is first.
+	_, err = d.voidWhileOpen(ctx, epoch, h, ByChange, whyOutdated)
+	return err
+}
+
+// isOutdated reports whether a request's target differs from what its document expects, other than by a state that passes.
+func (d *Desk) isOutdated(ctx context.Context, h History) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
+	defer cancel()
+
+	slots := d.slotsFor(h.Order.Class)
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+
+	seen, found, err := d.observeFor(ctx, h.Order, h.Made.Plan, hostTimeout)
+	if err != nil || seen.Lock != "" { // the lock's task may take back what it has changed
+		return false, err
+	}
+
+	const expect = op.FieldExpect + "."
+	found = found.Without(expect + "status")
+	if seen.Protection && !h.Order.Class.About().CarriesCall { // the digest fits again without it, unless the call is to remove it
+		found = found.Without(expect + "digest")
+	}
+	if h.inBin() { // the guest gets that mark when it enters
+		found = found.Without(expect + "writ_id")
+	}
+	return found.Has(op.FieldExpect), nil
+}
