@@ -76,7 +76,7 @@ var bulkPrivileges = map[string]string{
 func rowNeeds(c call.Call, row call.Row) []need {
 	under := func(path string) bool { return strings.HasPrefix(row.Path, path) }
 	switch {
-	case under("/cluster/backup"), under("/cluster/options"), under("/nodes/{node}/maintenance"):
+	case under("/cluster/backup"), under("/cluster/options"), under("/nodes/{node}/maintenance"), under("/nodes/{node}/ceph/pool"):
 		return []need{needAny("/", "Sys.Modify")}
 	case under("/cluster/ha"):
 		return []need{needAny("/", "Sys.Console")}

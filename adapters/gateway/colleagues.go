@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
@@ -13,14 +12,14 @@ import (
 
 // colleaguesTasks returns the tasks that a person sees in addition to those listed: the noteworthy ones of any client.
 // The person must be allowed to audit the target.
-func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who Caller, node string, listed []orders.Task) []orders.Task {
+func (g *Gateway) colleaguesTasks(r *http.Request, who Caller, filter taskFilter, listed []orders.Task) []orders.Task {
 	if !fromBrowser(r) {
 		return nil
 	}
 	ctx := r.Context()
 	tasks, err := g.cfg.Orders.Noteworthy(ctx, func(o *client.Order) bool {
 		u, err := ParseUPID(o.UPID)
-		if err != nil || !inScope(c, node, u) {
+		if err != nil || !filter.admits(u) {
 			return false
 		}
 		return !slices.ContainsFunc(listed, func(t orders.Task) bool { return t.Order.UPID == o.UPID })

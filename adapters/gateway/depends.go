@@ -53,7 +53,10 @@ type hostView struct {
 	who Caller
 }
 
-var _ call.ClusterHost = hostView{}
+var (
+	_ call.ClusterHost  = hostView{}
+	_ call.AuditingHost = hostView{}
+)
 
 // HAConfig implements call.ClusterHost.
 func (h hostView) HAConfig(section string) (map[string]retention.Settings, error) {

@@ -11,8 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/firewall"
 )
 
-// refuseLockout refuses to turn the firewall on if it would close writ's own ports. It reports whether it has answered. It reads as
-// the caller, so the refusal reveals nothing.
+// refuseLockout refuses to turn the firewall on if it would close writ's own ports. It reports whether it has answered.
 func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	if c.Method != http.MethodPut || !strings.HasSuffix(c.Path, "/firewall/options") {
 		return false
@@ -26,11 +25,7 @@ func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.C
 		return true
 	}
 
-	var closed []int
-	session, err := g.cfg.Callers.SessionOf(r)
-	if err == nil {
-		closed, err = closedBy(r.Context(), session, c, node, ports)
-	}
+	closed, err := g.closedFor(r, c, node, ports)
 	switch {
 	case err != nil:
 		refuseCaller(w, c, err)
@@ -72,8 +67,25 @@ func optionsAfter(c call.Call, node string, o firewall.Options) firewall.Options
 	return o
 }
 
+// closedFor is closedBy for a caller that may change the options. Other callers get the host's refusal, and learn nothing.
+func (g *Gateway) closedFor(r *http.Request, c call.Call, node string, ports []int) ([]int, error) {
+	object := "/nodes/" + node
+	if strings.HasPrefix(c.Path, firewall.ClusterPath) {
+		object = "/"
+	}
+	if err := g.cfg.Callers.meets(r.Context(), r, needAny(object, "Sys.Modify")); err != nil {
+		return nil, err
+	}
+
+	session, err := g.cfg.Callers.SessionOf(r)
+	if err != nil {
+		return nil, err
+	}
+	return closedBy(r.Context(), changeReader{g, session}, c, node, ports)
+}
+
 // closedBy returns those of a node's ports that a change of the firewall's options would close.
-func closedBy(ctx context.Context, s Session, c call.Call, node string, ports []int) ([]int, error) {
+func closedBy(ctx context.Context, s dataReader, c call.Call, node string, ports []int) ([]int, error) {
 	read := firewall.Reader(func(path string, into any) error { return s.Read(ctx, path, "", into) })
 	now, err := read.Options(node)
 	if err != nil || now.ClosesPorts() || !optionsAfter(c, node, now).ClosesPorts() {

@@ -45,7 +45,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		return
 	}
 
-	lent := &lentCredential{session: session, params: in.Params, started: cancel}
+	lent := &lentCredential{g: g, session: session, params: in.Params, started: cancel}
 	defer lent.end()
 	old, digest, err := lent.Look(ctx)
 	switch {
@@ -101,6 +101,7 @@ func meanwhile(in op.Intent) string {
 
 // A lentCredential is the host.Caller of one repeated call.
 type lentCredential struct {
+	g       *Gateway
 	params  op.Params // as the verdict has them
 	started func()    // is called once the host has answered with a task
 
@@ -131,7 +132,7 @@ func (l *lentCredential) Look(ctx context.Context) (old, digest string, _ error)
 	if err != nil {
 		return "", "", err
 	}
-	digest, err = readOld(ctx, l.session, c)
+	digest, err = readOld(ctx, changeReader{l.g, l.session}, c)
 	return c.Old.Encode(), digest, err
 }
 

@@ -21,13 +21,13 @@ import (
 // unprotected are the old values of a backup without protection.
 const unprotected = "protected=0"
 
-// readOld adds to c.Old what a host-call replaces or depends on, as its caller sees it. It returns the digest of the
+// readOld adds to c.Old what a host-call replaces or depends on. It returns the digest of the
 // configuration that the call changes, if that has one.
-func readOld(ctx context.Context, s Session, c op.Call) (digest string, err error) {
+func readOld(ctx context.Context, s changeReader, c op.Call) (digest string, err error) {
 	var now map[string]string
 	switch t := c.Target(); {
 	case c.IsBackup():
-		return "", readBackupsAtRisk(ctx, s, c)
+		return "", readBackupsAtRisk(ctx, s.caller, c)
 	case c.Topic == class.DiskReassign:
 		return readDiskAndReceiver(ctx, s, c)
 	case c.Topic == class.Unprotection:
@@ -69,7 +69,7 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 	}
 
 	// A job without its own retention uses that of its storage. Reading the storage needs a right that editing a job doesn't need.
-	storage, err := readSettings(ctx, s, "/storage/"+c.Storage())
+	storage, err := readSettings(ctx, s.caller, "/storage/"+c.Storage())
 	if no, ok := errors.AsType[*Refusal](err); ok && no.Status == http.StatusForbidden {
 		return "", nil
 	}
@@ -80,7 +80,7 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 }
 
 // readNamed adds some settings of an object to old.
-func readNamed(ctx context.Context, s Session, at string, old url.Values, names ...string) error {
+func readNamed(ctx context.Context, s dataReader, at string, old url.Values, names ...string) error {
 	now, err := readSettings(ctx, s, at)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func readNamed(ctx context.Context, s Session, at string, old url.Values, names 
 var identityIn = regexp.MustCompile(`(?:^|,)(?:uuid|hwaddr)=([0-9A-Fa-f:-]+)`)
 
 // readDiskAndReceiver is readOld for a disk that is reassigned. VMIDs are reused, so it also identifies the guest that gets it.
-func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest string, _ error) {
+func readDiskAndReceiver(ctx context.Context, s dataReader, c op.Call) (digest string, _ error) {
 	guest := path.Dir(c.At)
 	from, err := readSettings(ctx, s, guest+"/config")
 	if err != nil {
@@ -135,7 +135,7 @@ func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest stri
 var diskName = regexp.MustCompile(`^(?:rootfs|(?:scsi|virtio|sata|ide|efidisk|tpmstate|unused|mp)[0-9]+)$`)
 
 // readSettings returns an object of the host with each value in the form of a parameter. Equal settings have equal texts.
-func readSettings(ctx context.Context, s Session, at string) (map[string]string, error) {
+func readSettings(ctx context.Context, s dataReader, at string) (map[string]string, error) {
 	var values map[string]any
 	if err := s.Read(ctx, at, "", &values); err != nil {
 		return nil, err

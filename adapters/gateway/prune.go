@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -40,6 +42,11 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		c.Params["prune-backups"] = []string{"keep-all=1"}
 		r.URL.RawQuery = url.Values(c.Params).Encode()
 		g.pass(w, r, c, nil)
+		return
+	}
+
+	if why := g.whyNoRoleApproves(ctx, all[0]); why.Exists() {
+		g.refuse(w, r, c, call.Verdict{Why: why.String()})
 		return
 	}
 
@@ -75,6 +82,45 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
+// whyNoRoleApproves returns why the policy forbids a prune, of which in is one deletion. The client gets its task before any deletion is
+// judged, so this is the only refusal that a script sees in the status.
+//
+// Rules grant backups by node and storage, which all deletions share. The host may know further names of the storage, but those can only
+// narrow a rule. A standing order needs such a rule, too.
+func (g *Gateway) whyNoRoleApproves(ctx context.Context, in op.Intent) op.Obstacle {
+	policy, err := g.cfg.Policy(ctx)
+	if err != nil {
+		return op.Obstacle{} // each deletion is judged anyway
+	}
+
+	facts := op.Facts{Found: true, Node: in.Target.Node, Storages: []string{in.Target.Storage()}}
+	terms, no := gate.RoleFor(policy, gate.Site{}, in, facts, "", "", false)
+	if terms.Role != "" {
+		return op.Obstacle{}
+	}
+
+	why := fmt.Sprintf("people can't be asked to prune storage %s: %s", in.Target.Storage(), no.Detail)
+	if no.Reason == gate.OutOfScope {
+		why += ". If the storage is newer than the policy, sudo writ setup offers to add a rule for all storages"
+	}
+	return op.Because(why)
+}
+
+// mayPruneStorage reports whether a call prunes a whole storage, and the host would allow that. That right covers neither the preview nor
+// the deletion of a single backup (pve-storage API2/Storage/PruneBackups.pm).
+func (g *Gateway) mayPruneStorage(ctx context.Context, r *http.Request, c call.Call) (bool, error) {
+	if c.Params.Has("vmid") {
+		return false, nil
+	}
+
+	storage := path.Base(path.Dir(c.Path))
+	err := g.cfg.Callers.meets(ctx, r, needAny("/storage/"+storage, "Datastore.Allocate"))
+	if isForbidden(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // pruneIntents returns an intent for each backup that the host's preview marks for removal, if the caller may delete them all.
 func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call, node string) ([]op.Intent, error) {
 	session, err := g.cfg.Callers.SessionOf(r)
@@ -82,11 +128,20 @@ func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call
 		return nil, err
 	}
 
+	mayPruneAll, err := g.mayPruneStorage(ctx, r, c)
+	if err != nil {
+		return nil, err
+	}
+	var reader dataReader = session
+	if mayPruneAll {
+		reader = changeReader{g, session}
+	}
+
 	var preview []struct {
 		VolID string `json:"volid"`
 		Mark  string `json:"mark"`
 	}
-	if err := session.Read(ctx, c.Path, url.Values(c.Params).Encode(), &preview); err != nil {
+	if err := reader.Read(ctx, c.Path, url.Values(c.Params).Encode(), &preview); err != nil {
 		return nil, err
 	}
 
@@ -101,7 +156,7 @@ func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call
 			return nil, &Refusal{Status: http.StatusBadRequest, Text: err.Error()}
 		}
 
-		if owner := in.Target.Owner(); !allowed[owner] {
+		if owner := in.Target.Owner(); !mayPruneAll && !allowed[owner] {
 			one := call.Call{Method: http.MethodDelete, Path: strings.TrimSuffix(c.Path, "prunebackups") + "content/" + backup.VolID}
 			if err := g.cfg.Callers.May(ctx, r, one, in); err != nil {
 				return nil, err

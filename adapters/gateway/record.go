@@ -135,9 +135,13 @@ func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string,
 	case json.Unmarshal(a.Body, &answer) != nil || answer.Data == nil:
 		return nil, errors.New("the host's answer has no settings")
 	}
+	return settingsIn(answer.Data), nil
+}
 
-	old := make(map[string]string, len(answer.Data))
-	for name, value := range answer.Data {
+// settingsIn returns the members of an object as texts. Values that aren't strings are in JSON.
+func settingsIn(values map[string]any) map[string]string {
+	old := make(map[string]string, len(values))
+	for name, value := range values {
 		switch value := value.(type) {
 		case string:
 			old[name] = value
@@ -147,5 +151,5 @@ func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string,
 			}
 		}
 	}
-	return old, nil
+	return old
 }

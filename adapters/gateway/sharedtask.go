@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -38,22 +39,36 @@ func (g *Gateway) callerWithSharedTask(r *http.Request, c call.Call, who Caller)
 	return by
 }
 
-// sharedUPID returns the task by which a client follows the tasks of its orders.
+// sharedUPID returns the task by which a client follows the tasks of its orders. It reads no order's progress, because the client is
+// waiting for its answer.
 func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) string {
-	upid := upids[0]     // an earlier order's, if all guests are already waiting for approval
-	var newest time.Time // an earlier call's task doesn't cover the other guests
+	var newest UPID // an earlier call's task doesn't cover the other guests
 	for _, one := range upids {
-		u, err := ParseUPID(one)
-		if err != nil || !u.Shared() || u.Start.Before(newest) {
-			continue
-		}
-
-		if shared, err := g.ordersSharing(ctx, name, u); err == nil {
-			upid = shared.upid()
-			newest = u.Start
+		if u, err := ParseUPID(one); err == nil && u.Shared() && !u.Start.Before(newest.Start) {
+			newest = u
 		}
 	}
+
+	upid := upids[0] // an earlier order's, if all guests are already waiting for approval
+	if !newest.Shared() {
+		return upid
+	}
+
+	// After an error, the client can still follow that one order.
+	_ = g.cfg.Book.Read(ctx, name, func(h *client.History) {
+		for _, o := range h.Newest(math.MaxInt) {
+			if newest.sharesWith(o.UPID) {
+				upid = sharedUPIDOf(o) // the last one is the oldest
+			}
+		}
+	})
 	return upid
+}
+
+// sharesWith reports whether the task of an order belongs to the same call as u.
+func (u UPID) sharesWith(upid string) bool {
+	one, err := ParseUPID(upid)
+	return err == nil && one.PID == u.PID && one.Start.Equal(u.Start)
 }
 
 // sharedOrders holds the orders of one call, oldest first.
@@ -61,10 +76,7 @@ type sharedOrders []orders.Task
 
 // ordersSharing returns the orders that share a task. u is the id of that task, or of one order's own.
 func (g *Gateway) ordersSharing(ctx context.Context, name string, u UPID) (sharedOrders, error) {
-	s, err := g.cfg.Orders.TasksWith(ctx, name, func(upid string) bool {
-		one, err := ParseUPID(upid)
-		return err == nil && one.PID == u.PID && one.Start.Equal(u.Start)
-	})
+	s, err := g.cfg.Orders.TasksWith(ctx, name, u.sharesWith)
 	if err == nil && len(s) == 0 {
 		err = orders.ErrNoTask
 	}
@@ -72,16 +84,19 @@ func (g *Gateway) ordersSharing(ctx context.Context, name string, u UPID) (share
 }
 
 // upid returns the id of the shared task.
-func (s sharedOrders) upid() string {
-	u, err := ParseUPID(s[0].Order.UPID)
+func (s sharedOrders) upid() string { return sharedUPIDOf(s[0].Order) }
+
+// sharedUPIDOf returns the id of the shared task whose oldest order is o.
+func sharedUPIDOf(o *client.Order) string {
+	u, err := ParseUPID(o.UPID)
 	if err != nil {
-		return s[0].Order.UPID
+		return o.UPID
 	}
 
 	u.Type = sharedType
 	u.ID = ""
 	u.PStart = 0
-	if t := s[0].Order.Intent.Target; t.Volume != "" {
+	if t := o.Intent.Target; t.Volume != "" {
 		u.Type = pruneType
 		u.ID = t.Storage()
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,11 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 func TestSharedTaskOfPruneReportsEachBackup(t *testing.T) {
@@ -35,5 +41,30 @@ func TestSharedTaskSucceedsDespiteWarnings(t *testing.T) {
 	shared := sharedOrders{{Order: new(client.Order), Phase: orders.Ended, Exit: "WARNINGS: 1"}}
 	if got := shared.exit(); got != orders.OK {
 		t.Errorf("got %q, want OK", got)
+	}
+}
+
+// A prune's client waits for this id, and with a database each read of an order takes time. This gateway has no desk that could read one.
+func TestIDOfSharedTaskNeedsNoOrdersProgress(t *testing.T) {
+	const ledger = "3f9c2ab41d6e4a70"
+	identity := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: ledger}, Instance: "i-1"}
+	book := client.NewBook(identity, storetest.NewMemory(ledger), clocktest.Clock{}, func() uint64 { return 0 })
+
+	var upids []string
+	for i, began := range []int64{1000, 2000, 2000, 1000} { // the prune has joined two orders of an earlier one
+		in := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: "pve1", Volume: fmt.Sprintf("nas:backup/vzdump-qemu-10%d-a.vma", i)}}
+		upid := NewSharedUPID("pve1", "imgdel", "", "alice@pve", uint32(began), time.Unix(began, 0), [8]byte{4: byte(i)})
+		err := book.Record(t.Context(), "alice@pve", func(*client.History) (client.Event, error) {
+			return &client.Ordered{Nonce: op.NonceOf(op.Claim{byte(i + 1)}), Intent: in, UPID: upid}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		upids = append(upids, upid)
+	}
+
+	const want = "UPID:pve1:200000FA:00000000:000007D0:prunebackups:nas:alice@pve:"
+	if got := New(Config{Book: book}).sharedUPID(t.Context(), "alice@pve", upids); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

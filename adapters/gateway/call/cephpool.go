@@ -14,13 +14,16 @@ func createsCephPool(m matched) Verdict {
 	if name == "" {
 		return Verdict{Kind: Passes} // the host rejects it
 	}
+	if strings.Contains(name, "/") { // it becomes a part of a path
+		return refuse("name: %q has a slash: choose a name without one", clip(name))
+	}
 	if m.Params.Has("erasure-coding") {
 		name += "-metadata" // the numbers are for this replicated pool
 	}
 
 	edit := m.asEditOfCephPool(name)
 	return m.depends(func(h Host) (Verdict, error) {
-		old, err := h.Settings(edit.Path + "/status")
+		old, err := audited(h, edit.Path+"/status")
 		switch {
 		case err != nil && strings.Contains(err.Error(), "unrecognized pool"): // Ceph's words; the host has no other sign
 			return Verdict{Kind: Passes}, nil
@@ -55,7 +58,7 @@ func changesCephPool(m matched) Verdict {
 		return Verdict{Kind: Passes}
 	}
 	return m.depends(func(h Host) (Verdict, error) {
-		old, err := h.Settings(m.Path + "/status")
+		old, err := audited(h, m.Path+"/status")
 		if err != nil {
 			return Verdict{}, err
 		}

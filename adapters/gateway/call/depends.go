@@ -48,6 +48,21 @@ type ClusterHost interface {
 	Recycled() ([]int, error)
 }
 
+// An AuditingHost is a Host that can read more than the caller.
+type AuditingHost interface {
+	Host
+	// AuditedSettings is Settings as if the caller had Sys.Audit on /. Verdicts must not quote the values.
+	AuditedSettings(path string) (map[string]string, error)
+}
+
+// audited reads settings of the cluster that a call changes. The host demands Sys.Audit for the read, but not for the change.
+func audited(h Host, path string) (map[string]string, error) {
+	if auditor, ok := h.(AuditingHost); ok {
+		return auditor.AuditedSettings(path)
+	}
+	return h.Settings(path)
+}
+
 // depends returns a verdict that needs a look at the host. It is a refusal until Depends has replaced it.
 func (m matched) depends(judge func(Host) (Verdict, error)) Verdict {
 	v := refuse("it depends on what the call changes")

@@ -59,7 +59,7 @@ func changesOptions(m matched) Verdict {
 		return otherwise
 	}
 	return m.depends(func(h Host) (Verdict, error) {
-		options, err := h.Settings(m.Path)
+		options, err := audited(h, m.Path)
 		if err != nil {
 			return Verdict{}, err
 		}

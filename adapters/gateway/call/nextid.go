@@ -34,17 +34,17 @@ func changesNextID(m matched) Verdict {
 	})
 }
 
-// presentSwitches returns the switches of next-id that may be on. The host silently hides the option from callers without
+// presentSwitches returns the switches of next-id that may be on. The host silently hides the option from readers without
 // Sys.Audit, so for them that is all switches.
 func presentSwitches(h Host, path string) ([]string, error) {
-	options, err := h.Settings(path)
+	options, err := audited(h, path)
 	if err != nil {
 		return nil, err
 	}
 	if option, shown := options["next-id"]; shown {
 		return switchesOn(option), nil
 	}
-	rights, err := h.Settings("/access/permissions?path=/")
+	rights, err := audited(h, "/access/permissions?path=/")
 	if err != nil {
 		return nil, err
 	}

@@ -3,10 +3,12 @@ package service
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/bin"
@@ -75,6 +77,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		ArchiveStorages:   s.Host.ArchiveStorages,
 		FindGuest:         s.Host.FindGuest,
 		RunningContainers: s.Host.RunningContainers,
+		ReadAsService:     g.readAsService,
 		HAConfig:          s.Host.HAConfig,
 		HadOp:             status.New(s.views.of(status.View{})).HadGuest,
 		Waiting:           waiting,
@@ -89,6 +92,15 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		VMIDs:     g.vmids,
 		PeekGuest: g.peekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
 	})
+}
+
+// readAsService implements gateway.Config.ReadAsService. A 401 is about the service's token, so it is no refusal of the caller.
+func (g *gatewayServer) readAsService(ctx context.Context, path, query string) ([]byte, error) {
+	data, err := g.service.Host.ReadPath(ctx, path, query)
+	if e := api.AsStatus(err); e != nil && e.Status != http.StatusUnauthorized && e.Status <= http.StatusNotImplemented {
+		return nil, &gateway.Refusal{Status: e.Status, Text: e.Text()}
+	}
+	return data, err
 }
 
 // mayBeInBin reads a guest's own stream, because the answer lets a client remove its protection.
