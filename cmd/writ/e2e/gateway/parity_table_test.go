@@ -62,9 +62,9 @@ var guestRefusals = []refusal{
 		states: []string{"with another guest's disk", "whose disks another guest has"},
 	},
 	{
-		call: "Calls for a locked guest or its disks, even with `skiplock`", why: "A task is working on it",
-		instead: "Wait for the task. If it has died, unlock the guest on its node",
-		says:    `locked \(backup\)|skiplock: a locked guest`, states: []string{"locked"},
+		call: "Calls for a locked guest or its disks, and any call with `skiplock`", why: "A task may be working on the guest",
+		instead: "Leave `skiplock` out, and wait for the task. If it has died, unlock the guest on its node",
+		says:    `locked \(backup\)|skiplock: writ never overrides a lock`, states: []string{"locked"},
 	},
 	{
 		call: "Deleting a template's snapshot", why: "The host fails, and leaves the template locked", instead: "Make a full clone",
@@ -82,12 +82,12 @@ var guestRefusals = []refusal{
 	},
 	{
 		call: "Deleting `vmstate`", why: "The guest's memory would be lost", instead: "Resume the guest",
-		says: `memory would be lost`, example: "PUT /nodes/pve1/qemu/401/config delete=vmstate",
+		says: `would lose its memory`, example: "PUT /nodes/pve1/qemu/401/config delete=vmstate",
 	},
 	{
 		call: "`remote_migrate` with `delete` or `restart`", why: "It destroys or stops the source",
 		instead: "Leave the option out, and remove the source afterwards",
-		says:    `The source then stays|restart: it stops the guest`,
+		says:    `The source then stays|restart: it stops a running guest`,
 	},
 	{
 		call: "Cloning a guest in the recycle bin, or taking its disks or backups",
