@@ -27,7 +27,8 @@ func issue(t *testing.T, name, issuer string, days int) *x509.Certificate {
 		Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, IsCA: name != "pve1", BasicConstraintsValid: true,
 		NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(0, 0, days),
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, keyOf(name).Public(), keyOf(issuer))
+	parent := &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, keyOf(name).Public(), keyOf(issuer))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,8 +45,10 @@ const fitCheckEvery = 10 * time.Minute
 // endOutdated ends the waiting requests that a call would join, if they can't fit their target again. If the host is slow, the call
 // still joins: its task then ends with the reason, and the next call asks people again.
 func (d *Desk) endOutdated(ctx context.Context, call opCall) {
-	inPrune := call.by.Shared != nil && call.in.Class == op.BackupDelete                             // it would list its storage once for each backup
-	onlyOldValues := call.in.About().CarriesCall && call.guest == nil && call.in.Target.Volume == "" // other values make another call
+	// A prune would list its storage once for each backup. A host-call on a node only expects its old values, and with other ones it is
+	// another call.
+	inPrune := call.by.Shared != nil && call.in.Class == op.BackupDelete
+	onlyOldValues := call.in.About().CarriesCall && call.guest == nil && call.in.Target.Volume == ""
 	if d.cfg.EndIfOutdated == nil || inPrune || onlyOldValues {
 		return
 	}

@@ -42,7 +42,8 @@ func TestCephPoolNeedsNoRightToRead(t *testing.T) {
 		if old := documentOf(w, r).Params.Old; !strings.Contains(old, "replicated_rule") || w.Sim.CephPool("rbd")["size"] != "3" {
 			t.Errorf("people read %q, and the pool has %v", old, w.Sim.CephPool("rbd"))
 		}
-		if said := blind.call("POST", pools, "name=rbd&size=2").Body + blind.call("GET", "/cluster/tasks", "").Body; strings.Contains(said, "_rule") {
+		said := blind.call("POST", pools, "name=rbd&size=2").Body + blind.call("GET", "/cluster/tasks", "").Body
+		if strings.Contains(said, "_rule") {
 			t.Errorf("the caller reads the pool's settings: %s", said)
 		}
 
