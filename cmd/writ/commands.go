@@ -50,7 +50,9 @@ var synonyms = map[string][]string{
 	"projections": {"views"},
 }
 
-func newRootCmd(c *console.Console) *cobra.Command {
+// Commands returns the tree of all commands.
+func (b Build) Commands(c *console.Console) *cobra.Command {
+	version := b.readVersion()
 	root := &cobra.Command{
 		Use:           "writ",
 		Short:         "Approve what gets destroyed on Proxmox VE, undo it, and prove what happened",
@@ -66,12 +68,12 @@ func newRootCmd(c *console.Console) *cobra.Command {
 
 The manual is at https://github.com/writ-pve/writ/tree/main/docs and, if you have installed
 a package, in /usr/share/doc/writ/docs.`
-	root.Version = readVersion().String()
+	root.Version = version.String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
-	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(),
-		doctor.NewCommand(c), simcluster.NewCommand(c))
-	root.AddCommand(rehearse.NewCommand(c, root.Version), mcpserver.NewCommand(c, readVersion().Version))
+	root.AddCommand(newDemoCmd(c, version.Version), newServeCmd(c, version.Version), newHealthcheckCmd(c), newVersionCmd(c, version),
+		newManualCmd(version), doctor.NewCommand(c), simcluster.NewCommand(c))
+	root.AddCommand(rehearse.NewCommand(c, root.Version), mcpserver.NewCommand(c, version.Version))
 	root.AddCommand(slices.Concat(
 		apiclient.Commands(c), approvals.Commands(c), signing.Commands(c), ops.Commands(c),
 		setup.Commands(c), people.Commands(c), backup.Commands(c), admin.Commands(c),
@@ -102,8 +104,8 @@ func group(root *cobra.Command) {
 	}
 }
 
-func newDemoCmd(c *console.Console) *cobra.Command {
-	var o demo.Options
+func newDemoCmd(c *console.Console, version string) *cobra.Command {
+	o := demo.Options{Version: version}
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "See in ten seconds what writ does, on a simulated cluster",
@@ -114,7 +116,6 @@ own record, and against the ledger as an auditor gets it. The exit code is 0 if 
 Nothing stays behind. --keep leaves everything running.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Version = readVersion().Version
 			return demo.Play(cmd.Context(), c, o)
 		},
 	}

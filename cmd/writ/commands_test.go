@@ -3,13 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -36,14 +34,6 @@ func TestHelpGroupsCommands(t *testing.T) {
 	for _, named := range []string{"unfreeze", "restore", "store"} {
 		if !strings.Contains(rest, " "+named) {
 			t.Errorf("writ --help doesn't name %s:\n%s", named, help)
-		}
-	}
-	root := newRootCmd(&console.Console{})
-	for _, g := range groups {
-		for _, name := range g.commands {
-			if !slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == name && !c.Hidden }) {
-				t.Errorf("%s lists %s, which is no command", g.title, name)
-			}
 		}
 	}
 	for _, hidden := range []string{"healthcheck", "eventstore", "enrol", "completion"} {
@@ -198,51 +188,6 @@ func TestFlagsParseDecimalNumbersAndDays(t *testing.T) {
 	try(newRootCmd(&console.Console{}))
 	if tried["duration"] < 5 || tried["int"] < 5 {
 		t.Errorf("got flags of the types %v, want those of all commands", tried)
-	}
-}
-
-func TestNoServiceOnWindows(t *testing.T) {
-	t.Parallel()
-	for command, refused := range map[string]bool{
-		"demo": true, "setup": true, "init site": true, "serve": true, "version": false, "keygen --help": false,
-	} {
-		var out bytes.Buffer
-		root := newRootCmd(&console.Console{Out: &out, Err: &out})
-		refuseServices(root)
-		root.SetArgs(writtest.Words(command))
-		root.SetOut(&out)
-		if err := root.ExecuteContext(t.Context()); (err != nil && strings.Contains(err.Error(), "does not work on Windows")) != refused {
-			t.Errorf("writ %s on Windows: %v, want it refused: %v", command, err, refused)
-		}
-	}
-}
-
-func TestVersion(t *testing.T) {
-	text, err := os.ReadFile("VERSION")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := strings.TrimSpace(string(text))
-	if !regexp.MustCompile(`^\d+\.\d+\.\d+$`).MatchString(want) {
-		t.Errorf("VERSION holds %q, want a number such as 0.1.0", want)
-	}
-	defer func(c, d string) { commit, date = c, d }(commit, date)
-	commit, date = "0123456789abcdef", "2026-12-22T05:42:32Z"
-	for _, args := range [][]string{{"version"}, {"--version"}} {
-		var out bytes.Buffer
-		code := run(t.Context(), args, nil, &out, &out)
-		if code != 0 || !strings.HasPrefix(out.String(), "writ "+want+", commit 0123456789abcdef of 2026-12-22T05:42:32Z (go") {
-			t.Errorf("writ %s: exit code %d: %s", args[0], code, out.String())
-		}
-	}
-	var out bytes.Buffer
-	run(t.Context(), []string{"version", "--json"}, nil, &out, &out)
-	var got versionInfo
-	if err := json.Unmarshal(out.Bytes(), &got); err != nil {
-		t.Fatal(err)
-	}
-	if got.Version != want || got.Commit != commit || got.Date != date {
-		t.Errorf("as JSON: %+v", got)
 	}
 }
 

@@ -58,7 +58,7 @@ func newStage(t *testing.T) *stage {
 	secrets := makeSecrets(t)
 	checkSecrets(t, secrets)
 	must(t, os.Rename(secrets, s.path("secrets")))
-	s.copy("internal/cli/setup/init_policy.yaml", "site/policy.yaml")
+	s.copy(filepath.Join(repository, "cmd/writ/internal/cli/setup/init_policy.yaml"), "site/policy.yaml")
 	return s
 }
 

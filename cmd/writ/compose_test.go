@@ -503,6 +503,7 @@ func TestDockerfileIsComplete(t *testing.T) {
 	if passed := c.Services["writ"].Build.Args; !bytes.Equal(build[1], build[3]) || !slices.Equal(args, passed) {
 		t.Errorf("arguments of the build: %s, of the labels: %s, passed by docker-compose.yml: %v", build[1], build[3], passed)
 	}
+	number := read(t, filepath.Join(repository, "cmd/writ/VERSION"))
 	if version := `org.opencontainers.image.version="` + strings.TrimSpace(number) + `"`; !bytes.Contains(text, []byte(version)) {
 		t.Errorf("the image is not labelled %s", version)
 	}

@@ -18,7 +18,7 @@ func cleansUpHost(args []string) bool {
 		return false
 	}
 
-	cmd, _, err := newRootCmd(&console.Console{Now: time.Now}).Find(args)
+	cmd, _, err := Build{}.Commands(&console.Console{Now: time.Now}).Find(args)
 	return err == nil && isOne(cmd.Name())
 }
 

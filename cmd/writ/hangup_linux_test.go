@@ -12,14 +12,6 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-func TestOnlySetupAndRehearsalsCatchHangups(t *testing.T) {
-	for line, want := range map[string]bool{"setup --yes": true, "--json rehearse": true, "serve --config setup": false} {
-		if got := cleansUpHost(strings.Fields(line)); got != want {
-			t.Errorf("writ %s: got %t", line, got)
-		}
-	}
-}
-
 func TestHangupInterruptsARehearsal(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()

@@ -30,7 +30,9 @@ func TestInterruptEndsReads(t *testing.T) {
 	defer func(d time.Duration) { unwindTime = d }(unwindTime)
 	unwindTime = time.Millisecond
 	pipe := filepath.Join(t.TempDir(), "pipe")
-	must(t, syscall.Mkfifo(pipe, 0o600))
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for name, args := range map[string][]string{
 		"a writ":           {"inspect", pipe},
 		"a policy":         {"policy", "check", pipe},
@@ -51,7 +53,7 @@ func TestInterruptEndsReads(t *testing.T) {
 					close(begun)
 				}()
 			}
-			go func() { code <- run(ctx, args, in, io.Discard, io.Discard) }()
+			go func() { code <- Build{}.Run(ctx, args, in, io.Discard, io.Discard) }()
 			<-begun
 			interrupt()
 			if got := <-code; got != console.ExitFailed {

@@ -13,7 +13,7 @@ import (
 )
 
 // newManualCmd returns the command that writes the packages' manual pages.
-func newManualCmd() *cobra.Command {
+func newManualCmd(v versionInfo) *cobra.Command {
 	return &cobra.Command{
 		Use:   "manual DIR",
 		Short: "Write a manual page for each command into a folder",
@@ -32,10 +32,10 @@ func newManualCmd() *cobra.Command {
 			root.DisableAutoGenTag = true // it contains the date of the build
 
 			var at *time.Time
-			if d, err := time.Parse(time.RFC3339, readVersion().Date); err == nil {
+			if d, err := time.Parse(time.RFC3339, v.Date); err == nil {
 				at = &d
 			}
-			header := &doc.GenManHeader{Section: "1", Source: "writ " + readVersion().Version, Manual: "writ", Date: at}
+			header := &doc.GenManHeader{Section: "1", Source: "writ " + v.Version, Manual: "writ", Date: at}
 			if err := doc.GenManTree(root, header, args[0]); err != nil {
 				return fmt.Errorf("write manual pages: %w", err)
 			}

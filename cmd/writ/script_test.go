@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 		if slices.Contains(os.Args, "serve") || slices.Contains(os.Args, "eventstore") {
 			runtime.SetDefaultGOMAXPROCS() // see startCheaply
 		}
-		main()
+		build.Main()
 	}})
 }
 

@@ -35,7 +35,7 @@ type serveResult struct {
 	Policy   string `json:"policy"`
 }
 
-func newServeCmd(c *console.Console) *cobra.Command {
+func newServeCmd(c *console.Console, version string) *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -59,7 +59,7 @@ nothing while its clock differs from the host's, or while the ledger's disk is a
 An environment variable overrides each key of the configuration: WRIT_ and the key in capitals,
 with _ for each dot.`,
 		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), c, f) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd.Context(), c, version, f) },
 	}
 
 	fl := cmd.Flags()
@@ -72,13 +72,15 @@ with _ for each dot.`,
 }
 
 // startService reads the configuration and starts the service.
-func startService(ctx context.Context, c *console.Console, f serveFlags) (*service.Service, *config.Config, *slog.Logger, error) {
+func startService(
+	ctx context.Context, c *console.Console, version string, f serveFlags,
+) (*service.Service, *config.Config, *slog.Logger, error) {
 	conf, err := config.LoadToServe(f.config)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	log := service.NewLogger(conf.Log.Level, conf.Log.Format, c.Err)
-	s, err := service.Start(ctx, service.Options{Config: conf, Log: log, Version: readVersion().Version})
+	s, err := service.Start(ctx, service.Options{Config: conf, Log: log, Version: version})
 	if console.FileForbidden(err) {
 		// Such as after root has restored a backup.
 		err = console.Advised(fmt.Errorf("%w\nThe service's user must be able to read its files. "+
@@ -87,13 +89,13 @@ func startService(ctx context.Context, c *console.Console, f serveFlags) (*servi
 	return s, conf, log, err
 }
 
-func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
+func serve(ctx context.Context, c *console.Console, version string, f serveFlags) (err error) {
 	reload := make(chan os.Signal, 1)
 	signal.Notify(reload, syscall.SIGHUP)
 	defer signal.Stop(reload)
 
 	service.LimitMemory(ctx)
-	s, conf, log, err := startService(ctx, c, f)
+	s, conf, log, err := startService(ctx, c, version, f)
 	lastPrinted := ""
 	for f.awaitFiles && console.FileForbidden(err) && ctx.Err() == nil {
 		if lastPrinted != err.Error() {
@@ -101,7 +103,7 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 			c.PrintError(fmt.Errorf("%w. The service starts as soon as it can read them", err))
 		}
 		_ = clock.System{}.Wait(ctx, time.Second) // ctx is checked above
-		s, conf, log, err = startService(ctx, c, f)
+		s, conf, log, err = startService(ctx, c, version, f)
 	}
 	if err != nil {
 		if console.IsTerminal(c.Out) && !console.IsTerminal(c.Err) { // as with writ serve 2>serve.log &

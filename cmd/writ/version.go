@@ -1,7 +1,6 @@
 package main
 
 import (
-	_ "embed"
 	"fmt"
 	"io"
 	"regexp"
@@ -15,13 +14,13 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
-// number is the version, from the file VERSION. In a release's tag, the commit and its time follow (.ci/release).
-//
-//go:embed VERSION
-var number string
-
-// The linker sets commit and its time (RFC 3339) if the program is built without its repository.
-var commit, date string
+// A Build is the program, with what its main package knows about its version.
+type Build struct {
+	// Number is the content of the file VERSION. In a release's tag, the commit and its time follow the number (.ci/release).
+	Number string
+	// Commit and its Date (RFC 3339) are empty unless the linker has set them.
+	Commit, Date string
+}
 
 // A versionInfo identifies the program.
 type versionInfo struct {
@@ -33,13 +32,12 @@ type versionInfo struct {
 	Platform string `json:"platform"`
 }
 
-func newVersionCmd(c *console.Console) *cobra.Command {
+func newVersionCmd(c *console.Console, v versionInfo) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Show the version of this program",
 		Args:  console.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			v := readVersion()
 			return c.Show(v, func(w io.Writer) { fmt.Fprintln(w, v) })
 		},
 	}
@@ -62,12 +60,12 @@ func (v versionInfo) String() string {
 	return b.String()
 }
 
-func readVersion() versionInfo {
+func (b Build) readVersion() versionInfo {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = new(debug.BuildInfo)
 	}
-	v := identify(number, info)
+	v := b.identify(info)
 	v.Go, v.Platform = runtime.Version(), runtime.GOOS+"/"+runtime.GOARCH
 	return v
 }
@@ -77,9 +75,9 @@ var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})$`)
 
 // identify finds the commit. It uses the first one that is available: the linker's, the repository's, the one in a
 // pseudo-version, and the one in a release's tag.
-func identify(number string, info *debug.BuildInfo) versionInfo {
-	named := append(strings.Fields(number), "", "", "")
-	v := versionInfo{Version: named[0], Commit: commit, Date: date}
+func (b Build) identify(info *debug.BuildInfo) versionInfo {
+	named := append(strings.Fields(b.Number), "", "", "")
+	v := versionInfo{Version: named[0], Commit: b.Commit, Date: b.Date}
 	if v.Commit == "" {
 		for _, s := range info.Settings {
 			switch s.Key {

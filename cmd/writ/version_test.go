@@ -1,7 +1,12 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"regexp"
 	"runtime/debug"
+	"strings"
 	"testing"
 )
 
@@ -36,8 +41,36 @@ func TestVersionNamesCommit(t *testing.T) {
 		},
 		"files without a repository": {"1.2.3\n", of("(devel)"), versionInfo{Version: "1.2.3"}},
 	} {
-		if got := identify(c.number, c.info); got != c.want {
+		if got := (Build{Number: c.number}).identify(c.info); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+func TestVersion(t *testing.T) {
+	text, err := os.ReadFile("VERSION")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := strings.TrimSpace(string(text))
+	if !regexp.MustCompile(`^\d+\.\d+\.\d+$`).MatchString(want) {
+		t.Errorf("VERSION holds %q, want a number such as 0.1.0", want)
+	}
+	b := Build{Number: string(text), Commit: "0123456789abcdef", Date: "2026-12-22T05:42:32Z"}
+	for _, args := range [][]string{{"version"}, {"--version"}} {
+		var out bytes.Buffer
+		code := b.Run(t.Context(), args, nil, &out, &out)
+		if code != 0 || !strings.HasPrefix(out.String(), "writ "+want+", commit 0123456789abcdef of 2026-12-22T05:42:32Z (go") {
+			t.Errorf("writ %s: exit code %d: %s", args[0], code, out.String())
+		}
+	}
+	var out bytes.Buffer
+	b.Run(t.Context(), []string{"version", "--json"}, nil, &out, &out)
+	var got versionInfo
+	if err := json.Unmarshal(out.Bytes(), &got); err != nil {
+		t.Fatal(err)
+	}
+	if got.Version != want || got.Commit != b.Commit || got.Date != b.Date {
+		t.Errorf("as JSON: %+v", got)
 	}
 }
