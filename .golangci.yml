@@ -261,7 +261,7 @@ linters:
         # Commands import the service and its parts, never the reverse.
         service:
           list-mode: lax
-          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{bubbletest,cli,demo,policychange,simcluster,standingpreset}/**"]
+          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{bubbletest,cli,demo,policychange,program,simcluster,standingpreset}/**"]
           deny:
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/cli, desc: the service runs without the commands}
             - {pkg: github.com/writ-pve/writ/cmd/writ/internal/apiclient, desc: the service doesn't call its own API}

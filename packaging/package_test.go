@@ -265,7 +265,7 @@ func TestUpgraded(t *testing.T) {
 	sh(t, "dpkg", "-i", older(t, release, released))
 
 	left := t.TempDir()
-	sh(t, "tar", "-C", left, "-xzf", filepath.Join(repository(t), "cmd/writ/testdata/released/1/shared.tar.gz"))
+	sh(t, "tar", "-C", left, "-xzf", filepath.Join(repository(t), "cmd/writ/e2e/commands/testdata/released/1/shared.tar.gz"))
 	left = filepath.Join(left, "shared")
 	for _, name := range []string{"ledger", "ledger-highwater"} {
 		sh(t, "cp", "-r", filepath.Join(left, name), state)

@@ -45,7 +45,7 @@ func TestEveryRightThatIsAdvisedIsTheLeast(t *testing.T) {
 	star := regexp.MustCompile(`%[sdq]|\d+$`)
 	found := 0
 	for _, folder := range []string{
-		".", "*", "../../cmd/writ", "../../cmd/writ/internal/*", "../../cmd/writ/internal/cli/*", "../../domain/engine", "../httpapi",
+		".", "*", "../../cmd/writ/internal/*", "../../cmd/writ/internal/cli/*", "../../domain/engine", "../httpapi",
 	} {
 		files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 		if err != nil || len(files) == 0 {

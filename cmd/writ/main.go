@@ -2,7 +2,11 @@
 // did.
 package main
 
-import _ "embed"
+import (
+	_ "embed"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/program"
+)
 
 //go:embed VERSION
 var number string
@@ -11,5 +15,5 @@ var number string
 var commit, date string
 
 func main() {
-	Build{Number: number, Commit: commit, Date: date}.Main()
+	program.Build{Number: number, Commit: commit, Date: date}.Main()
 }
