@@ -129,14 +129,14 @@ func (w *writer) inPlace() bool {
 func (w *writer) begin(today change.Position) error {
 	w.close() // after an error, the next write finds the end again
 	next := w.fileAt(max(today, w.end.Day()+change.OneDay), today)
-	file, err := os.OpenFile(next.path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err := durable.Create(next.path, 0o600, func(*os.File) error { return nil }); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(next.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	// Without its folder's entry, a synced file could be lost.
-	if err := durable.Sync(w.dir); err != nil {
-		return errors.Join(err, file.Close())
-	}
+
 	w.file = file
 	w.end = next.first
 	w.day = next.day
