@@ -34,6 +34,14 @@ func (d *Desk) Refresh(ctx context.Context, vmid int) error {
 	return d.keeper.Refresh(ctx, epoch, bin.GuestStream(vmid))
 }
 
+// TakeUpKept starts to remove the marks of the guests that were just kept, and returns at once. Reconcile does that too, but other
+// guests can hold it up, and it does nothing while the list of requests is being rebuilt.
+func (d *Desk) TakeUpKept(ctx context.Context) {
+	if epoch, err := d.leaderEpoch(); err == nil {
+		d.keeper.TakeUpKept(ctx, epoch)
+	}
+}
+
 // Detach is keeper.Keeper.Detach.
 func (d *Desk) Detach(ctx context.Context, call keeper.Detach) (sent bool, _ error) {
 	epoch, err := d.leaderEpoch()

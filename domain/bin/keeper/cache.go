@@ -43,7 +43,7 @@ type guestEntry struct {
 	retryAt     time.Time // the host isn't asked earlier
 
 	wasKept     bool      // its state is leaving
-	isInLine    bool      // takeUpKept is advancing it, or will do so
+	isInLine    bool      // putInLine is advancing it, or will do so
 	fencedUntil time.Time // as in the last look; only shown
 
 	day, orderedAt time.Time // see rankOf

@@ -166,7 +166,7 @@ type Config struct {
 type Keeper struct {
 	cfg       Config
 	busyLanes atomic.Pointer[claim] // see seemsQueued
-	leaving   chan struct{}         // a semaphore: see takeUpKept
+	leaving   chan struct{}         // a semaphore: see putInLine
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream

@@ -30,9 +30,25 @@ func (k *Keeper) handOver(g bin.Guest) {
 	})
 }
 
-// takeUpKept advances a kept guest in the background, when it is its turn. Reconcile doesn't wait for that, or a silent host and
+// TakeUpKept is Reconcile for the guests that this process has just kept. It returns at once, and does nothing without Config.Go.
+func (k *Keeper) TakeUpKept(ctx context.Context, epoch uint64) {
+	var streams []string
+	k.mu.Lock()
+	for stream, entry := range k.guestCache {
+		if entry.wasKept && entry.woken && len(entry.lock) == 0 && k.cfg.Go != nil {
+			streams = append(streams, stream)
+		}
+	}
+	k.mu.Unlock()
+
+	for _, stream := range streams {
+		k.putInLine(ctx, epoch, stream)
+	}
+}
+
+// putInLine advances a kept guest in the background, when it is its turn. Reconcile doesn't wait for that, or a silent host and
 // many kept guests would hold up all its other work. The guest's status names an error.
-func (k *Keeper) takeUpKept(ctx context.Context, epoch uint64, stream string) {
+func (k *Keeper) putInLine(ctx context.Context, epoch uint64, stream string) {
 	var isInLine bool
 	k.editGuestEntry(stream, func(entry *guestEntry) { isInLine, entry.isInLine = entry.isInLine, true })
 	if isInLine {

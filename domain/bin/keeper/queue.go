@@ -37,7 +37,7 @@ func (k *Keeper) takeUp(ctx context.Context, epoch uint64, stream string) error 
 		_, err := k.advance(ctx, epoch, stream, onTime)
 		return err
 	case entry.wasKept:
-		k.takeUpKept(ctx, epoch, stream)
+		k.putInLine(ctx, epoch, stream)
 		return nil
 	}
 

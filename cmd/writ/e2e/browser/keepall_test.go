@@ -4,6 +4,7 @@ package browser
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -47,7 +48,7 @@ func TestKeepAllWaitsNeitherForHostNorForBackups(t *testing.T) {
 		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
 	}, emptyPolicy, "alice", "bob")
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
-	s.enforce(people(bob.enrols()) + withUndo)
+	s.enforce(people(bob.enrols()) + strings.Replace(withUndo, "100-107", "100-107, 110-121", 1))
 	alice.open("/")
 	for vmid := 110; vmid < 122; vmid++ {
 		s.addVM(vmid, fmt.Sprint("ci-", vmid))

@@ -66,7 +66,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	alice.open("/#/bin")
 	alice.sees("One guest can still be kept")
 	alice.clicks("Keep it")
-	alice.sees("writ-first-order was kept")
+	alice.sees("writ-first-order was kept.")
 	if g, there := m.sim.Guest(vmid); !there || g.Protection {
 		t.Fatalf("after the keep, the host has %+v", g)
 	}

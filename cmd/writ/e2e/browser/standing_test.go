@@ -71,7 +71,7 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	bob.needsNoScrolling()
 	bob.looks("request")
 	bob.clicks("Keep it")
-	bob.sees("photos was kept")
+	bob.sees("photos was kept.")
 	if g, there := s.Sim.Guest(105); !there || g.Protection {
 		t.Errorf("the host has %+v", g)
 	}

@@ -62,7 +62,10 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	if err != nil {
 		return err
 	}
-	w.every(request.ReconcileEvery, func(ctx context.Context) { _ = s.Desk.SettleRestore(ctx) }) // look.restore lists a failure
+	w.every(request.ReconcileEvery, func(ctx context.Context) {
+		s.Desk.TakeUpKept(ctx)
+		_ = s.Desk.SettleRestore(ctx) // look.restore lists a failure
+	})
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
 		err := s.Desk.Reconcile(ctx)
 		if err != nil && cmp.Or(s.views.of(requests.View{}).Lag().Behind(), s.views.of(guests.View{}).Lag().Behind()) != nil {
