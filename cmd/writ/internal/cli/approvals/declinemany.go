@@ -85,7 +85,9 @@ func (a *app) awaitDeclined(ctx context.Context, c *apiclient.Client, results []
 			failed = append(failed, o.Order.Short())
 		}
 	}
-	if len(apiclient.LosingMarks(answers)) == 0 {
+
+	leaving := apiclient.LosingMarks(answers)
+	if len(leaving) == 0 {
 		return
 	}
 
@@ -95,5 +97,11 @@ func (a *app) awaitDeclined(ctx context.Context, c *apiclient.Client, results []
 			a.Say("NOT DECLINED: %s", strings.Join(failed, " "))
 		}
 	}
-	c.AwaitMarks(ctx, a.Console, answers) // a decline has succeeded even if it can't watch that
+
+	c.AwaitMarks(ctx, a.Console, leaving) // a decline has succeeded even if it can't watch that
+	for _, o := range results {
+		if slices.Contains(leaving, o.Request) {
+			o.failIfGone()
+		}
+	}
 }

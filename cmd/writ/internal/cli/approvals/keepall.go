@@ -106,20 +106,34 @@ func (t *keepTarget) keep(ctx context.Context, c *apiclient.Client, reason strin
 
 // sayWhichAreSafe tells people where they stand before the command waits for the host.
 func (a *app) sayWhichAreSafe(guests []*keepTarget) {
-	var unsafe []string
+	var unsafe, toDo []string
 	for _, t := range guests {
-		if t.isLeftToDo() || !*t.outcome.Safe {
+		switch {
+		case t.isLeftToDo(): // it may have been kept before
+			toDo = append(toDo, t.label())
+		case !*t.outcome.Safe:
 			unsafe = append(unsafe, t.label())
 		}
 	}
 
-	switch safe := len(guests) - len(unsafe); {
-	case a.JSON, safe == 0:
-	case len(unsafe) == 0:
-		a.Say("%s safe.", console.Count(safe, "guest is", "guests are"))
-	default:
-		a.Say("%s safe. NOT SAFE so far: %s", console.Count(safe, "guest is", "guests are"), strings.Join(unsafe, " "))
+	safe := len(guests) - len(unsafe) - len(toDo)
+	if a.JSON || safe == 0 {
+		return
 	}
+
+	sentences := []string{console.Count(safe, "guest is", "guests are") + " safe"}
+	if len(unsafe) > 0 {
+		sentences = append(sentences, "NOT SAFE so far: "+strings.Join(unsafe, " "))
+	}
+	if len(toDo) > 0 {
+		sentences = append(sentences, "Still to do: "+strings.Join(toDo, " "))
+	}
+
+	line := strings.Join(sentences, ". ")
+	if len(sentences) == 1 {
+		line += "."
+	}
+	a.Say("%s", line)
 }
 
 // awaitKept waits until the kept guests have lost their marks, and updates their outcomes.
@@ -140,24 +154,35 @@ func (a *app) awaitKept(ctx context.Context, c *apiclient.Client, guests []*keep
 		if slices.Contains(hidden, t.outcome.Request) {
 			t.repeatKeep(ctx, c, reason)
 		}
-		t.noteIfGone()
+		t.outcome.failIfGone()
 		t.outcome.judgeKeep()
 	}
 }
 
-// repeatKeep waits for the guest's marks if the caller may not read its request. If that fails, the first keep still holds.
+// repeatKeep waits for the guest's marks if the caller may not read its request. If that fails, the first keep still holds, unless the
+// guest is gone.
 func (t *keepTarget) repeatKeep(ctx context.Context, c *apiclient.Client, reason string) {
-	if again, err := c.API().Keep(apiclient.Once(ctx), string(t.Type), t.VMID, reason); err == nil {
+	again, err := c.API().Keep(apiclient.Once(ctx), string(t.Type), t.VMID, reason)
+	p, refused := errors.AsType[*route.Problem](err)
+	switch {
+	case refused && (p.Status == http.StatusPreconditionFailed || p.Reason == refusal.InFlight):
+		t.outcome.Request, t.outcome.Problem = nil, p
+	case err == nil && again.Wait != nil: // without a wait, the answer is about another order
 		t.outcome.Request.Wait, t.outcome.Request.Status = again.Wait, again.Status
 	}
 }
 
-// noteIfGone gives the outcome the problem with which the service refuses a single keep of a guest that no longer exists.
-func (t *keepTarget) noteIfGone() {
-	if bin.State(t.outcome.Request.Wait.State) == bin.StateGone {
-		why := fmt.Sprintf("%s %d can't be kept: it was destroyed outside writ, or by another operation", t.Type, t.VMID)
-		t.outcome.Request, t.outcome.Problem = nil, route.NewProblem(http.StatusPreconditionFailed, refusal.NotFound, why)
+// failIfGone is for a cancellation that was recorded without a look at the host. If its guest has turned out to be gone, the outcome
+// gets the problem with which the service refuses a single cancellation.
+func (o *requestOutcome) failIfGone() {
+	r := o.Request
+	if r == nil || bin.State(r.Wait.State) != bin.StateGone {
+		return
 	}
+
+	why := cmp.Or(r.Name, apiclient.TargetText(r.Target, "")) + " can't be kept: it was destroyed outside writ, or by another operation"
+	o.Request, o.Problem = nil, route.NewProblem(http.StatusPreconditionFailed, refusal.NotFound, why)
+	o.Code = apiclient.ExitCodeOfVoid(o.Problem)
 }
 
 // showKept prints the outcomes, and returns the exit code of the first failure.
