@@ -267,7 +267,7 @@ func (a *api) beginPlan(ctx context.Context) (_ context.Context, end func(), _ *
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
-	detach := context.AfterFunc(a.Stopping, cancel) //nolint:contextcheck // the plan also ends when the service stops
+	detach := context.AfterFunc(a.Stopping, cancel) // the plan also ends when the service stops
 	end = func() {
 		detach()
 		cancel()

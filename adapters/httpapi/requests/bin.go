@@ -49,7 +49,7 @@ func waitOf(w *request.Wait) *GuestWait {
 
 // IsLosingMarks reports whether the guest is kept, and nothing is known to hold up the removal of its marks. The wait may be nil.
 func (w *GuestWait) IsLosingMarks() bool {
-	return w != nil && bin.State(w.State) == bin.StateLeaving && w.ProtectedUntil.IsZero() && w.RetryAt.IsZero() //nolint:forbidigo // the status has no such detail
+	return w != nil && bin.State(w.State) == bin.StateLeaving && w.ProtectedUntil.IsZero() && w.RetryAt.IsZero()
 }
 
 // A StorageSpace is the size of some disks on one storage.

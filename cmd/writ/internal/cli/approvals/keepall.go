@@ -176,7 +176,7 @@ func (t *keepTarget) repeatKeep(ctx context.Context, c *apiclient.Client, reason
 // gets the problem with which the service refuses a single cancellation.
 func (o *requestOutcome) failIfGone() {
 	r := o.Request
-	if r == nil || bin.State(r.Wait.State) != bin.StateGone {
+	if r == nil || r.OrderStatus().Guest != bin.StateGone {
 		return
 	}
 
