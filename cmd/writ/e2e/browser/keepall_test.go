@@ -11,6 +11,9 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
@@ -42,32 +45,70 @@ func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
 	}
 }
 
-func TestKeepAllWaitsNeitherForHostNorForBackups(t *testing.T) {
-	s := startSiteWith(t, func(s *site) []string {
+// startAccident returns a site whose recycle bin has twelve guests, and their requests.
+func startAccident(t *testing.T) (s *site, bob *person, nonces []string) {
+	t.Helper()
+	s = startSiteWith(t, func(s *site) []string {
 		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim))
 		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password}
 	}, emptyPolicy, "alice", "bob")
 	alice, bob := s.signsIn("alice"), s.signsIn("bob")
-	s.enforce(people(bob.enrols()) + strings.Replace(withUndo, "100-107", "100-107, 110-121", 1))
-	alice.open("/")
-	for vmid := 110; vmid < 122; vmid++ {
-		s.addVM(vmid, fmt.Sprint("ci-", vmid))
-		alice.asksWhy(vmid, "cleanup")
-	}
+	s.enforce(people(bob.enrols()) + strings.Replace(withUndo, "100-107", "110-121", 1))
 
+	alice.open("/")
+	for vmid := 110; vmid <= 121; vmid++ {
+		s.addVM(vmid, fmt.Sprint("ci-", vmid))
+		nonces = append(nonces, strings.TrimPrefix(alice.asksWhy(vmid, "cleanup"), "#/request/"))
+	}
+	return s, bob, nonces
+}
+
+// silenceHost holds all calls to the host, until the fault is released.
+func (s *site) silenceHost() *cluster.InjectedFault {
 	silence, err := s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Times: -1})
 	s.must(err)
-	defer silence.Release()
-	alice.goes("#/bin")
-	alice.sees("Looking…")
-	alice.clicks("Keep all 12")
-	alice.sees("12 of 12 guests are safe", "0 of 12 are done")
+	s.T.Cleanup(silence.Release)
+	return silence
+}
+
+func TestKeepAllWaitsNeitherForHostNorForBackups(t *testing.T) {
+	s, bob, _ := startAccident(t)
+	bob.open("/")
+	silence := s.silenceHost()
+
+	bob.goes("#/bin")
+	bob.sees("Looking…")
+	bob.clicks("Keep all 12")
+	bob.sees("12 of 12 guests are safe", "0 of 12 are done")
 
 	silence.Release()
-	alice.sees("12 guests were kept", "The recycle bin is empty")
-	if get[bool](alice, `performance.getEntriesByType('resource').some(e => e.name.includes('/v1/plan'))`) {
+	bob.sees("12 guests were kept", "The recycle bin is empty")
+	if get[bool](bob, `performance.getEntriesByType('resource').some(e => e.name.includes('/v1/plan'))`) {
 		t.Error("the page has asked for a whole plan")
 	}
+}
+
+func TestDeclineAllDoesNotWaitForHost(t *testing.T) {
+	s, bob, nonces := startAccident(t)
+	bob.open("/#/together/" + strings.Join(nonces, ","))
+	bob.sees("Approve all 12")
+	s.silenceHost()
+
+	bob.clicks("Decline all 12")
+	bob.clicks("Decline all 12 for good")
+	bob.sees("You declined")
+
+	// A decline that had waited for the host would have tried to remove the marks, and failed.
+	for _, n := range nonces {
+		r, err := s.Service.Desk.Get(t.Context(), request.Caller{ReadsAll: true}, op.Nonce(n))
+		if err != nil || r.Wait == nil || r.Wait.State != bin.StateLeaving {
+			t.Fatalf("got %+v and %v, want a kept guest", r.Wait, err)
+		}
+		if r.Wait.Failures == 0 {
+			return
+		}
+	}
+	t.Error("every decline has waited for the host")
 }
 
 func TestNotesMoveNoButtonInTheRecycleBin(t *testing.T) {
