@@ -38,6 +38,8 @@ type adminNode struct {
 	Proxy    string `json:"proxy"`
 	Daemon   string `json:"daemon"`
 	Corosync string `json:"corosync"`
+	Member   *bool  `json:"member"`
+	QDevice  bool   `json:"add_qdevice"`
 	Skew     string `json:"skew"`
 	Reload   bool   `json:"reload_proxy"`
 	Kill     bool   `json:"kill_proxy"`
@@ -52,6 +54,7 @@ func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 	}
 	change := NodeControl{
 		Up: in.Up, Quorate: in.Quorate, Behind: in.Behind, ReloadProxy: in.Reload, KillProxy: in.Kill, RestartDaemon: in.Restart,
+		Member: in.Member, AddQDevice: in.QDevice,
 	}
 
 	var known bool
@@ -64,10 +67,10 @@ func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 
 	corosync := map[string]cluster.Corosync{
 		"": 0, "running": cluster.CorosyncRunning, "stopped": cluster.CorosyncStopped,
-		"never-started": cluster.CorosyncNeverStarted, "removed": cluster.CorosyncRemoved,
+		"never-started": cluster.CorosyncNeverStarted, "removed": cluster.CorosyncRemoved, "founded": cluster.CorosyncFounded,
 	}
 	if change.Corosync, known = corosync[in.Corosync]; !known {
-		return fmt.Errorf("corosync: unknown state %q: use running, stopped, never-started or removed", in.Corosync)
+		return fmt.Errorf("corosync: unknown state %q: use running, stopped, never-started, removed or founded", in.Corosync)
 	}
 
 	if in.Skew != "" {

@@ -35,7 +35,7 @@ func (s *Sim) nodeRow(c *call, n *cluster.Node) map[string]any {
 
 func listNodes(c *call) {
 	out := []map[string]any{}
-	for _, n := range c.s.cluster.Order {
+	for _, n := range c.s.cluster.MembershipOf(c.Node).Nodes {
 		m := c.s.nodeRow(c, n)
 		m["ssl_fingerprint"] = n.Fingerprint
 		out = append(out, m)
@@ -44,21 +44,18 @@ func listNodes(c *call) {
 }
 
 func clusterStatus(c *call) {
-	members := c.s.cluster.Order
-	if c.Node.IsAlone() {
-		members = []*cluster.Node{c.Node}
-	}
+	own := c.s.cluster.MembershipOf(c.Node)
 	outdated := c.Node.Corosync == cluster.CorosyncStopped
+	claimsQuorum := outdated || c.Node.Corosync == cluster.CorosyncFounded || (c.Node.Quorate && !c.Node.StaleStatus)
 
 	out := []map[string]any{}
-	if len(members) > 1 {
+	if own.Name != "" {
 		out = append(out, map[string]any{
-			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name,
-			"nodes": len(members), "quorate": cluster.Flag(outdated || (c.Node.Quorate && !c.Node.StaleStatus)),
-			"version": len(members),
+			"type": "cluster", "id": "cluster", "name": own.Name,
+			"nodes": len(own.Nodes), "quorate": cluster.Flag(claimsQuorum), "version": own.Version,
 		})
 	}
-	for _, n := range members {
+	for _, n := range own.Nodes {
 		out = append(out, map[string]any{
 			"type": "node", "id": "node/" + n.Name, "name": n.Name, "nodeid": n.ID, "level": "", "ip": n.IP,
 			"local": cluster.Flag(n == c.Node), "online": cluster.Flag(outdated || c.s.cluster.Reachable(c.Node, n)),
@@ -82,7 +79,7 @@ func clusterResources(c *call) {
 	}
 
 	if kind == "" || kind == "node" {
-		for _, n := range c.s.cluster.Order {
+		for _, n := range c.s.cluster.MembershipOf(c.Node).Nodes {
 			m := c.s.nodeRow(c, n)
 			if m["status"] == "online" {
 				m["cgroup-mode"] = 2
@@ -138,7 +135,7 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 
 func (c *call) storageResources() []map[string]any {
 	out := []map[string]any{}
-	for _, n := range c.s.cluster.Order {
+	for _, n := range c.s.cluster.MembershipOf(c.Node).Nodes {
 		for _, id := range slices.Sorted(maps.Keys(c.s.storages.Stores)) {
 			st := c.s.storages.Stores[id]
 			if st.Disabled || st.Excludes(n) || !c.s.storages.MaySeeStorage(c.Call, id) {

@@ -1,6 +1,7 @@
 package pvesim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -22,6 +23,10 @@ type NodeControl struct {
 	ExpectOneVote bool
 	// Corosync sets the state of corosync, and with it the quorum. Setting Quorate instead makes corosync run.
 	Corosync cluster.Corosync
+	// Member is pvecm delnode if false, which also stops a corosync that is running. If true, it is pvecm add, which starts corosync.
+	Member *bool
+	// AddQDevice raises the version of the node's cluster, as pvecm qdevice setup does. It adds no vote.
+	AddQDevice bool
 	// Behind freezes the view of user.cfg and the guest list of a node with quorum, as a stalled pmxcfs does, until a
 	// guest comes or goes on the node itself.
 	Behind *bool
@@ -77,11 +82,7 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 		n.Skew = *ch.Skew
 	}
 
-	if ch.Corosync != 0 {
-		n.Corosync, ch.Quorate = ch.Corosync, new(ch.Corosync == cluster.CorosyncRunning)
-	} else if ch.Quorate != nil {
-		n.Corosync = cluster.CorosyncRunning
-	}
+	ch.Quorate = s.changeCorosync(n, ch)
 	if ch.Quorate != nil || ch.RestartDaemon {
 		n.StaleStatus = false
 	}
@@ -125,6 +126,31 @@ func (s *Sim) changeNode(n *cluster.Node, ch NodeControl) (power func() error) {
 		n.Resume(ch.Daemon, &n.Waiting)
 	}
 	return power
+}
+
+// changeCorosync returns whether the node can write the cluster's files afterwards; nil if that stays as it is.
+func (s *Sim) changeCorosync(n *cluster.Node, ch NodeControl) (quorate *bool) {
+	if ch.Member != nil {
+		s.cluster.SetMember(n, *ch.Member)
+		if *ch.Member {
+			ch.Corosync = cmp.Or(ch.Corosync, cluster.CorosyncRunning)
+		} else if n.Corosync == cluster.CorosyncRunning {
+			ch.Corosync = cmp.Or(ch.Corosync, cluster.CorosyncStopped)
+		}
+	}
+
+	quorate = ch.Quorate
+	if ch.Corosync != 0 {
+		staysWhole := ch.Corosync == cluster.CorosyncFounded && len(s.cluster.Order) == 1
+		n.Corosync, quorate = ch.Corosync, new(ch.Corosync == cluster.CorosyncRunning || staysWhole)
+	} else if ch.Quorate != nil {
+		n.Corosync = cluster.CorosyncRunning
+	}
+
+	if ch.AddQDevice {
+		s.cluster.EditCorosync(n)
+	}
+	return quorate
 }
 
 func (s *Sim) switchPower(n *cluster.Node, up bool) func() error {

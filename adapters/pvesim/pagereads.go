@@ -50,7 +50,7 @@ var architecture = cluster.EnumParam("x86_64", "aarch64")
 func (s *Sim) pageMethods() []cluster.Method {
 	out := []cluster.Method{
 		cluster.Get("/cluster/config/nodes", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) {
-			c.OK(c.s.corosyncNodes())
+			c.OK(c.corosyncNodes())
 		})}),
 		cluster.Get("/cluster/config/join", cluster.Method{
 			Protected: true, Perm: cluster.OnRoot("Sys.Audit"),
@@ -76,30 +76,32 @@ func (s *Sim) pageMethods() []cluster.Method {
 }
 
 // corosyncNodes returns the nodes in corosync.conf, which a single host doesn't have.
-func (s *Sim) corosyncNodes() rows {
+func (c *call) corosyncNodes() rows {
 	out := rows{}
-	if len(s.cluster.Order) == 1 {
+	own := c.s.cluster.MembershipOf(c.Node)
+	if own.Name == "" {
 		return out
 	}
-	for _, n := range s.cluster.Order {
+	for _, n := range own.Nodes {
 		out = append(out, row{"node": n.Name, "name": n.Name, "nodeid": strconv.Itoa(n.ID), "quorum_votes": "1", "ring0_addr": n.IP})
 	}
 	return out
 }
 
 func joinInformation(c *call) {
-	list := c.s.corosyncNodes()
+	list := c.corosyncNodes()
 	if len(list) == 0 {
 		c.FailStatus(424, "node is not in a cluster, no join info available!")
 		return
 	}
-	for i, n := range c.s.cluster.Order {
+	own := c.s.cluster.MembershipOf(c.Node)
+	for i, n := range own.Nodes {
 		delete(list[i], "node")
 		list[i]["pve_addr"], list[i]["pve_fp"] = n.IP, n.Fingerprint
 	}
 	c.OK(row{"nodelist": list, "preferred_node": c.Node.Name, "config_digest": "da39a3ee5e6b4b0d3255bfef95601890afd80709", "totem": row{
 		"version": "2", "ip_version": "ipv4-6", "secauth": "off",
-		"cluster_name": c.s.cluster.Name, "config_version": strconv.Itoa(len(list)),
+		"cluster_name": own.Name, "config_version": strconv.Itoa(own.Version),
 		"interface": row{"0": row{"linknumber": "0"}},
 	}})
 }

@@ -185,7 +185,7 @@ func (c *Call) authenticate() {
 		return
 	}
 	target := c.s.cluster.Nodes[name]
-	if target == nil {
+	if target == nil || !c.front.resolves(target) {
 		c.Fail("hostname lookup '" + name + "' failed - failed to get address info for: " + name + ": Temporary failure in name resolution")
 		return
 	}

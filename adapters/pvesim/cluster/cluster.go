@@ -24,7 +24,8 @@ type Cluster struct {
 	FindGuest  func(vmid int) (GuestRef, bool)
 	ListGuests func() map[int]GuestRef
 
-	usedVMIDs map[int]bool
+	usedVMIDs     map[int]bool
+	corosyncEdits int // changes of corosync.conf since the last of the nodes joined
 }
 
 // Tools are shared by all parts of the simulation.
@@ -103,6 +104,9 @@ type Node struct {
 	IP          string
 
 	BackupDefaults map[string]string // vzdump.conf
+
+	deleted       bool // by pvecm delnode
+	corosyncEdits int  // changes of corosync.conf in the cluster that it has founded
 }
 
 // view is what a node sees while its pmxcfs lags behind or is partitioned.
@@ -145,6 +149,9 @@ const (
 	// CorosyncRemoved is a node that has left the cluster without a new installation. It answers like one whose corosync has
 	// never started, but HA's status confirms its quorum. Unlike a real one, it can't write to its copy of the files.
 	CorosyncRemoved
+	// CorosyncFounded is a removed node after pvecm create: the only member of a new cluster, with quorum. A single host that founds a
+	// cluster keeps its files writable.
+	CorosyncFounded
 )
 
 // IsAlone reports whether the node answers like one without a cluster.

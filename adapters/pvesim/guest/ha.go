@@ -350,7 +350,7 @@ func removeHA(c *call) {
 // haStatus shows the quorum and a row for each managed resource.
 func haStatus(c *call) {
 	n := c.Node
-	quorate := n.Quorate || n.Corosync == cluster.CorosyncRemoved
+	quorate := n.Quorate || n.Corosync == cluster.CorosyncRemoved || n.Corosync == cluster.CorosyncFounded
 	quorum := map[string]any{"id": "quorum", "type": "quorum", "node": n.Name, "status": "OK", "quorate": cluster.Flag(quorate)}
 	if !quorate {
 		quorum["status"] = "No quorum on node '" + n.Name + "'!"

@@ -11,7 +11,7 @@
 //   - Carried histories (carried_test.go) have ops of every class. The real adapter sends its HTTP requests
 //     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim). The executor of a
 //     program that embeds writ sends some of the announced calls. The usual node is lost and returns, and another
-//     one replaces it meanwhile (usualnode_test.go).
+//     one replaces it meanwhile. It may be removed from the cluster, and found its own (usualnode_test.go).
 //   - Requested histories (requested_test.go) are like these, but people request the destruction of guests, which
 //     wait for days, mostly in the recycle bin. Days pass quickly while nothing happens (desk_test.go). A tool with
 //     a standing order removes guests, too, and people sign files (tools_test.go). Another tool's standing order has

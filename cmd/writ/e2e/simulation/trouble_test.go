@@ -293,6 +293,7 @@ func (w *world) mend() {
 		w.down[name] = false
 		w.control(name, pvesim.NodeControl{
 			Quorate: new(true), Behind: new(false), Proxy: cluster.Serving, Daemon: cluster.Serving, Skew: new(time.Duration(0)),
+			Member: new(true),
 		})
 	}
 }

@@ -56,10 +56,29 @@ func (w *world) loseUsualNode(d *dice) {
 	s.tell(usualNode, "has no corosync")
 	w.amiss[usualNode] = true
 	w.control(usualNode, pvesim.NodeControl{Corosync: state})
+	if state == cluster.CorosyncRemoved {
+		w.changeMembers(d)
+	}
 	s.after(lasts, func() {
 		w.amiss[usualNode] = false
-		w.control(usualNode, pvesim.NodeControl{Corosync: cluster.CorosyncRunning})
+		w.control(usualNode, pvesim.NodeControl{Member: new(true)})
 	})
+}
+
+// changeMembers runs pvecm delnode for the usual node, and pvecm create on it, or one of the two, or neither.
+func (w *world) changeMembers(d *dice) {
+	s := w.sim
+	if d.per1000(600) {
+		s.figures.Events["removals of the usual node"]++
+		s.tell(usualNode, "is removed from the cluster")
+		w.control(usualNode, pvesim.NodeControl{Member: new(false)})
+	}
+
+	if d.per1000(600) {
+		s.figures.Events["clusters founded by the usual node"]++
+		s.tell(usualNode, "founds a cluster")
+		w.control(usualNode, pvesim.NodeControl{Corosync: cluster.CorosyncFounded})
+	}
 }
 
 // loseNode switches a node off for a while, or cuts it off from the quorum.

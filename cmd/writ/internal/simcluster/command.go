@@ -26,7 +26,8 @@ func NewCommand(c *console.Console) *cobra.Command {
 an interface for tests: GET /sim/guests, /sim/effects (what really happened), /sim/requests,
 POST /sim/faults, /sim/upgrade ({"release": "9.3"}) and /sim/options ({"next-id": "unique=1"}).
 POST /sim/nodes/NODE switches a node off with {"up": false}, and on again with {"up": true}.
-Its field "corosync" takes running, stopped, never-started or removed.
+Its field "corosync" takes running, stopped, never-started, removed or founded (pvecm create).
+{"member": false} is pvecm delnode, true is pvecm add, and {"add_qdevice": true} adds a QDevice.
 The interface has no authentication, so keep it on loopback.
 
 To reuse a VMID after its guest is destroyed, add another guest with that number. POST /sim/guests takes it as JSON:
