@@ -75,6 +75,8 @@ func describeProblem(p op.InstanceProblem) string {
 		return "can't start operations"
 	case op.InstanceCannotWrite:
 		return "can't write to its disk"
+	case op.InstanceWrongClock:
+		return "can't take over, because its clock is too far off Proxmox VE's"
 	}
 	return "has a problem" // that only a later version knows
 }

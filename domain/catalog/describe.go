@@ -246,5 +246,8 @@ func callerRevoked(e *op.CallerRevoked) string {
 	if e.Credential != "" {
 		return fmt.Sprintf("the client %s (%s) was removed at instance %s", e.Name, e.Credential, e.Instance)
 	}
+	if e.NewSecret != (op.Digest{}) {
+		return fmt.Sprintf("the token of %s got a new secret at instance %s", e.Name, e.Instance)
+	}
 	return fmt.Sprintf("the token of %s was revoked at instance %s", e.Name, e.Instance)
 }

@@ -26,6 +26,7 @@ const (
 	InstanceLacksHost   InstanceProblem = "host"   // it can't use Proxmox VE
 	InstanceHalted      InstanceProblem = "halted" // its launching is suspended
 	InstanceCannotWrite InstanceProblem = "disk"   // it can't write its views or its high-water mark
+	InstanceWrongClock  InstanceProblem = "clock"  // it is a standby whose clock is too far off the host's to take over
 )
 
 // InstanceReported is the state of one instance.
@@ -58,10 +59,15 @@ const TypeCallerRevoked = "CallerRevoked"
 
 // CallerRevoked ends an entry of the tokens, or of the gateway's clients, at every instance. It names the entry and not the
 // secret. So it ends every secret that the entry has had, and leaves a later entry with the same name alone.
+//
+// With NewSecret, the token stays, and only its earlier secrets end: OldSecret, and each NewSecret before this one. The command's
+// machine may have an old copy of the tokens, so OldSecret alone could miss the secret that another instance has made.
 type CallerRevoked struct {
 	Name       string    `json:"name"`
 	Credential string    `json:"credential,omitzero"` // of a client of the gateway; empty for a token
 	Created    time.Time `json:"created"`
-	Instance   string    `json:"instance"` // on whose machine the command ran
+	OldSecret  Digest    `json:"old_secret,omitzero"` // a digest of the secret's digest
+	NewSecret  Digest    `json:"new_secret,omitzero"` // likewise
+	Instance   string    `json:"instance"`            // on whose machine the command ran
 	At         time.Time `json:"at"`
 }

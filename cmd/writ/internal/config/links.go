@@ -48,10 +48,10 @@ func (c *Config) AddToken(entry TokenEntry, save func() error) error {
 	}, save)
 }
 
-// ReplaceToken gives a caller the secret and expiry of an entry, and its scopes if it has any. It returns the caller's entry. The
-// time of creation and the links stay, because they decide which passkeys and browsers can sign in. save runs before the service can
-// accept the secret.
-func (c *Config) ReplaceToken(with TokenEntry, save func() error) (entry TokenEntry, err error) {
+// ReplaceToken gives a caller the secret and expiry of an entry, and its scopes if it has any. It returns the caller's entry, and
+// the digest of its old secret. The time of creation and the links stay, because they decide which passkeys and browsers can sign in.
+// save runs before the service can accept the secret.
+func (c *Config) ReplaceToken(with TokenEntry, save func() error) (entry TokenEntry, old op.Digest, err error) {
 	err = c.ChangeTokens(func(file *TokensFile) error {
 		i := slices.IndexFunc(file.Tokens, func(t TokenEntry) bool { return t.Name == with.Name })
 		if i < 0 {
@@ -63,6 +63,7 @@ func (c *Config) ReplaceToken(with TokenEntry, save func() error) (entry TokenEn
 			return fmt.Errorf("--owner: %s has the owner %q, which a new secret doesn't change: leave it out, or revoke the token first",
 				t.Name, t.Owner)
 		}
+		old = t.SHA256
 		t.SHA256, t.Expires = with.SHA256, with.Expires
 		if len(with.Scopes) > 0 {
 			t.Scopes = with.Scopes
@@ -70,7 +71,7 @@ func (c *Config) ReplaceToken(with TokenEntry, save func() error) (entry TokenEn
 		entry = *t
 		return nil
 	}, save)
-	return entry, err
+	return entry, old, err
 }
 
 // AddLink creates a sign-in link for the web page and returns the caller's entry. A new caller gets

@@ -17,10 +17,26 @@ import (
 // An entry identifies a token, or one credential of a client.
 type entry struct{ name, credential, created string }
 
+// A secret identifies one secret of a token, without the digest that the tokens file has.
+type secret struct {
+	token entry
+	id    op.Digest
+}
+
+// secretID returns the id of a secret with a digest; zero if there is no secret.
+func secretID(digest op.Digest) op.Digest {
+	if digest == (op.Digest{}) {
+		return digest
+	}
+	return op.DigestOf([]byte("writ secret " + digest.String()))
+}
+
 // Revocations are the callers that people have revoked at any instance. A value is never changed. The zero value has read nothing.
 type Revocations struct {
-	entries map[entry]bool
-	next    eventstore.Revision
+	entries  map[entry]bool
+	replaced map[secret]bool
+	newest   map[entry]op.Digest // the id of each token's last new secret
+	next     eventstore.Revision
 }
 
 // Read returns the revocations with those that were recorded since. After an error, it returns as many as it could read.
@@ -35,31 +51,61 @@ func (r Revocations) Read(ctx context.Context, store eventstore.Reader) (Revocat
 		}
 
 		if newer.next == r.next {
-			newer.entries = make(map[entry]bool)
-			maps.Copy(newer.entries, r.entries)
+			newer.entries, newer.replaced, newer.newest = copyOf(r.entries), copyOf(r.replaced), copyOf(r.newest)
 		}
 		newer.next = e.Revision + 1
 
 		// The audit reports any other event, which must not hide later revocations.
 		var revoked op.CallerRevoked
 		if e.Type == op.TypeCallerRevoked && op.Unmarshal(e.Data, &revoked) == nil {
-			newer.entries[entry{revoked.Name, revoked.Credential, stamp(revoked.Created)}] = true
+			newer.add(revoked)
 		}
 	}
 	return newer, nil
 }
 
-// Count returns how many entries are revoked. It never falls.
-func (r Revocations) Count() int { return len(r.entries) }
+// add changes the maps, so only call it on a copy.
+func (r Revocations) add(e op.CallerRevoked) {
+	caller := entry{e.Name, e.Credential, stamp(e.Created)}
+	if e.NewSecret == (op.Digest{}) {
+		r.entries[caller] = true
+		return
+	}
+
+	for _, id := range []op.Digest{e.OldSecret, r.newest[caller]} {
+		if id != (op.Digest{}) && id != e.NewSecret { // the same event may be on record twice
+			r.replaced[secret{caller, id}] = true
+		}
+	}
+	r.newest[caller] = e.NewSecret
+}
+
+// copyOf is maps.Clone, but never returns nil.
+func copyOf[K comparable, V any](m map[K]V) map[K]V {
+	copied := make(map[K]V, len(m))
+	maps.Copy(copied, m)
+	return copied
+}
+
+// Count returns how many entries and secrets have ended. It never falls.
+func (r Revocations) Count() int { return len(r.entries) + len(r.replaced) }
 
 // HasToken reports whether an entry of the tokens is revoked.
 func (r Revocations) HasToken(name string, created time.Time) bool {
 	return r.entries[entry{name: name, created: stamp(created)}]
 }
 
-// ValidTokens returns the tokens that aren't revoked.
+// ValidTokens returns the tokens that aren't revoked. A token with a replaced secret stays for its browsers and passkeys, with a digest
+// that no known secret has.
 func (r Revocations) ValidTokens(all []route.Token) []route.Token {
-	return slices.DeleteFunc(slices.Clone(all), func(t route.Token) bool { return r.HasToken(t.Name, t.Created) })
+	valid := slices.DeleteFunc(slices.Clone(all), func(t route.Token) bool { return r.HasToken(t.Name, t.Created) })
+
+	for i, t := range valid {
+		if r.replaced[secret{entry{name: t.Name, created: stamp(t.Created)}, secretID(t.SHA256)}] {
+			valid[i].SHA256[0] ^= 1 // not the digest of a fixed text, which would then be a secret
+		}
+	}
+	return valid
 }
 
 // ValidClients returns the clients that aren't removed.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/feature"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -26,6 +28,13 @@ func RevokeTokens(ctx context.Context, c *config.Config, now time.Time, names ..
 		revoked = append(revoked, op.CallerRevoked{Name: t.Name, Created: t.Created})
 	}
 	return len(removed), publish(ctx, c, c.TokensFile, revoked, now), nil
+}
+
+// WithdrawSecret ends a token's earlier secrets at all instances, after its entry has got a new one. old is the digest that the entry
+// had. It returns a warning if the other instances can't be told.
+func WithdrawSecret(ctx context.Context, c *config.Config, now time.Time, t config.TokenEntry, old op.Digest) (warnings []string) {
+	replaced := op.CallerRevoked{Name: t.Name, Created: t.Created, OldSecret: secretID(old), NewSecret: secretID(t.SHA256)}
+	return publish(ctx, c, c.TokensFile, []op.CallerRevoked{replaced}, now)
 }
 
 // RemoveClients is like RevokeTokens for the gateway's clients. It returns the credentials that it has removed.
@@ -107,7 +116,10 @@ func cut[E any](list *[]E, matches func(E) bool) ([]E, error) {
 // A failure is only a warning: there may be no other instance, and a script that repeats the command would find no entry.
 func publish(ctx context.Context, c *config.Config, file string, all []op.CallerRevoked, now time.Time) (warnings []string) {
 	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
-		stream := journal.NewAppender(store, op.RevocationsStream)
+		who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: c.Instance}
+		noting := feature.NewStore(store, who, func() time.Time { return now }, func(*feature.Feature) {})
+
+		stream := journal.NewAppender(noting, op.RevocationsStream)
 		for _, e := range all {
 			e.Created, e.Instance, e.At = e.Created.UTC(), c.Instance, now.UTC()
 			if _, err := stream.Append(ctx, e.Name, op.TypeCallerRevoked, func(uint64) ([]byte, error) { return op.Marshal(e) }); err != nil {

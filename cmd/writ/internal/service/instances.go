@@ -30,6 +30,7 @@ type instancesWatch struct {
 	member           atomic.Pointer[instances.Member] // nil before the start, and with an embedded ledger
 	recipients, self op.Digest
 	hostCheckedAt    time.Time
+	clockIsWrong     atomic.Bool // at the last comparison with the host
 }
 
 var _ closer = (*instancesWatch)(nil)
@@ -82,6 +83,8 @@ func (i *instancesWatch) state(ctx context.Context) instances.State {
 		state.Problem = op.InstanceHalted
 	case s.Engine.MarkUnsaved() != nil || s.views.stopped.Load() != nil:
 		state.Problem = op.InstanceCannotWrite
+	case i.clockIsWrong.Load() && !s.Engine.Leadership().Leads:
+		state.Problem = op.InstanceWrongClock
 	}
 	return state
 }
@@ -104,7 +107,27 @@ func (i *instancesWatch) checkHost(ctx context.Context) {
 	defer cancel()
 
 	i.hostCheckedAt = clock.System{}.Now()
-	_ = i.service.hostHealth.check(ctx) // it notes the result
+	if i.service.hostHealth.check(ctx) == nil { // it notes the result
+		i.checkClock(ctx)
+	}
+}
+
+// checkClock makes the comparison on which a standby's takeover would fail. A leader's engine compares for itself, and halts.
+func (i *instancesWatch) checkClock(ctx context.Context) {
+	s := i.service
+	if s.Engine.Leadership().Leads {
+		i.clockIsWrong.Store(false)
+		return
+	}
+
+	before := clock.System{}.Now()
+	hosts, err := s.Host.Time(ctx)
+	if err != nil {
+		return // the last result stays
+	}
+
+	off := max(hosts.Sub(clock.System{}.Now()), before.Sub(hosts)) // the host read its clock somewhere in between
+	i.clockIsWrong.Store(off > time.Duration(s.opts.Config.Limits.ClockSkew))
 }
 
 func (i *instancesWatch) close() error {

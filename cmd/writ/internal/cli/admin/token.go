@@ -190,8 +190,9 @@ func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error 
 	entry.SHA256 = op.DigestOf([]byte(secret))
 	out := secretFile{path: f.out}
 	save := func() error { return out.save(secret) }
+	var old op.Digest
 	if f.replace {
-		entry, err = c.ReplaceToken(entry, save)
+		entry, old, err = c.ReplaceToken(entry, save)
 	} else {
 		err = c.AddToken(entry, save)
 	}
@@ -200,11 +201,11 @@ func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error 
 	}
 
 	v := viewToken(entry, a.Now())
-	v.Warnings = append(ownerWarnings(c, entry.Owner), restartWarnings(ctx, c)...)
 	if f.replace {
+		v.Warnings = append(instances.WithdrawSecret(ctx, c, a.Now(), entry, old), newSecretWarnings(c)...)
 		v.Ended = slices.Contains(endedTokens(ctx, c, []config.TokenEntry{entry}, a.Now()), name)
-		v.Warnings = append(v.Warnings, oldSecretWarnings(c, name)...)
 	}
+	v.Warnings = slices.Concat(ownerWarnings(c, entry.Owner), restartWarnings(ctx, c), v.Warnings)
 	v.File = f.out
 	if f.out == "" {
 		v.Token = secret
@@ -213,13 +214,12 @@ func (a *app) createToken(ctx context.Context, f tokenFlags, name string) error 
 	return a.Show(v, func(w io.Writer) { createdText(w, v) })
 }
 
-// oldSecretWarnings warns that other instances still accept a replaced secret. Revocations name a caller, and not one of its secrets.
-func oldSecretWarnings(c *config.Config, name string) []string {
+// newSecretWarnings warns that other instances lack a new secret.
+func newSecretWarnings(c *config.Config) []string {
 	if !c.Store.Remote() {
 		return nil
 	}
-	return []string{fmt.Sprintf("other instances accept the old secret, and not the new one, until you copy %s to them. "+
-		"If the old secret has leaked, only writ token revoke %s ends it everywhere", c.TokensFile, name)}
+	return []string{fmt.Sprintf("other instances don't accept the new secret until you copy %s to them", c.TokensFile)}
 }
 
 // ownerWarnings warns if the policy doesn't know a caller's owner, who could then approve the
