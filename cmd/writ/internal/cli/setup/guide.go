@@ -50,9 +50,10 @@ type guide struct {
 	passphrase   *[]byte
 	mailPassword []byte
 
-	login   *hostLogin
-	reloads bool // the running service only has to load the policy
-	again   bool // setup replaces the requests that the change strands
+	login      *hostLogin
+	addedNodes bool // the configuration has nodes that the running service doesn't know
+	reloads    bool // the running service only has to load the policy
+	again      bool // setup replaces the requests that the change strands
 
 	service   *apiclient.Client // nil unless setup has started it, or had it load the policy
 	portsOpen bool              // doctor has seen that the node's firewall leaves writ's ports open
@@ -113,9 +114,12 @@ func (g *guide) run(ctx context.Context) (err error) {
 	if g.config, err = yamledit.Read(g.f.config); err != nil { // with the addresses of the nodes
 		return err
 	}
+	known := g.conf.Host.Proxmox.Nodes
 	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
 		return err
 	}
+	g.addedNodes = !maps.Equal(known, g.conf.Host.Proxmox.Nodes)
+
 	if err := g.findSelf(ctx, g.login.session); err != nil {
 		return err
 	}
@@ -260,7 +264,7 @@ func (g *guide) makePlan(ctx context.Context) (p plan, changes bool, err error) 
 		}
 	}
 	makesSecret := slices.ContainsFunc(p.steps, func(s access.Step) bool { return s.Token != "" || s.Password != "" })
-	needsRestart := g.fresh || g.config.Changed() || len(g.secrets)+len(g.eventFiles) > 0 || g.route != nil || makesSecret
+	needsRestart := g.fresh || g.addedNodes || g.config.Changed() || len(g.secrets)+len(g.eventFiles) > 0 || g.route != nil || makesSecret
 	// Without systemd, setup leaves it to the user to load a draft.
 	g.reloads = !needsRestart && g.policy.Service() != nil && (g.systemd || !g.policy.HasDraft())
 	p.effect = g.policy.Effect(ctx, g.Now())
