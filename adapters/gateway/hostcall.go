@@ -25,7 +25,7 @@ const callTime = 25 * time.Second
 // needsUsualNode refuses a cluster-wide call. People sign the usual node as its target. With a fallback node as the target, the same
 // call would get a second request, and each approval would run once.
 const needsUsualNode = "this change of the whole cluster needs approval, so it only goes through the node of host.proxmox.url. " +
-	"That node is unreachable or has no quorum: repeat the change when it is back"
+	"That node is unreachable or has no quorum: repeat the change when it is back, or see writ status"
 
 // hostCall asks people to approve a call. Once they have, the same call runs its op, and gets the host's answer.
 func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, in op.Intent) {

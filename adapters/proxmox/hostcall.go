@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -35,8 +36,12 @@ func (h *Host) guestsOn(ctx context.Context, node string) (vmids []int, _ error)
 }
 
 // HeldOn returns a guest's disks and backups on a storage. It fails if the backups can't be listed, even if the storage is just
-// disabled: disabling needs no approval, so it must not hide them.
+// disabled: disabling needs no approval, so it must not hide them. A guest on a lost node is a *host.LostGuestError.
 func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error) {
+	if err := h.checkNodeOf(ctx, guest); err != nil {
+		return nil, err
+	}
+
 	seen, err := h.ReadGuest(ctx, guest)
 	if err != nil || !seen.Found {
 		return nil, err
@@ -63,6 +68,20 @@ func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]o
 		held = append(held, op.VolumeSeen{ID: b.VolID, Content: b.Content, Protected: bool(b.Protected)})
 	}
 	return held, err
+}
+
+// checkNodeOf returns an error if a guest's node is lost. It asks the cluster, because a call to that node could take a full timeout.
+func (h *Host) checkNodeOf(ctx context.Context, guest op.Target) error {
+	at, listed, err := h.FindVMID(ctx, guest.Owner())
+	if err != nil || !listed {
+		return err
+	}
+
+	state, err := h.State(ctx, h.ActiveFront(ctx))
+	if err != nil || state.Online[at.Node] {
+		return err
+	}
+	return &host.LostGuestError{Guest: at.Guest, Node: at.Node, Removed: !state.HasMember(at.Node)}
 }
 
 // hostCall lists the guests that a node's reboot or shutdown stops, and what is on a storage that is removed. A host-call itself destroys

@@ -19,12 +19,14 @@ func OfLostQuorum() Entry {
 	}
 }
 
-// OfLoneNode is the entry of a node that answers without a cluster, although several nodes are configured, and none can replace it.
-// Every caller may see it, so it names no node.
+// OfLoneNode is the entry of a node that answers without a cluster, or with a new one, although several nodes are configured, and
+// none can replace it. Every caller may see it, so it names no node.
 func OfLoneNode() Entry {
 	return Entry{
-		Kind: Quorum, Notify: IfLasting, Text: "Proxmox VE answers as a single node, but writ expects a cluster, so no operation can run",
-		Remedy: "Start corosync on that node. If the cluster was dissolved, correct host.proxmox.nodes, and restart the service",
+		Kind: Quorum, Notify: IfLasting,
+		Text: "Proxmox VE answers as a single node or as a new cluster, but writ expects its own cluster, so no operation can run",
+		Remedy: "If that node is still a member, start corosync there. " +
+			"If it has left, or the cluster was dissolved, correct host.proxmox.nodes and host.proxmox.url, and restart the service",
 	}
 }
 
@@ -32,8 +34,39 @@ func OfLoneNode() Entry {
 func OfFallback(node string) Entry {
 	return Entry{
 		Kind: Node, Subject: "fallback", Notify: IfLasting, NeedsHost: true,
-		Text:   "The node of host.proxmox.url is unreachable or has no quorum, so writ is using the fallback node " + node,
-		Remedy: "Bring that node back. Until then, cluster-wide changes that need approval are refused. " + RunDoctor,
+		Text: "The node of host.proxmox.url is unreachable or has no quorum, so writ is using the fallback node " + node,
+		Remedy: "Bring that node back, unless it was removed from the cluster: then put another node into host.proxmox.url. " +
+			"Until then, cluster-wide changes that need approval are refused. " + RunDoctor,
+	}
+}
+
+// OfRemovedUsualNode replaces [OfFallback] once the usual node is no member of the cluster. url is the fallback node's.
+func OfRemovedUsualNode(removed, fallback, url string) Entry {
+	e := OfFallback(fallback)
+	e.Text = "Node " + removed + " of host.proxmox.url is no longer a member of the cluster, so writ is using the fallback node " + fallback
+	e.Remedy = fmt.Sprintf("Set host.proxmox.url to %s, remove %s from host.proxmox.nodes, and restart the service. "+
+		"Don't reconnect %[2]s with its old configuration", url, removed)
+	return e
+}
+
+// OfRemovedNode is the entry of a configured node that the cluster lacks.
+func OfRemovedNode(node string) Entry {
+	return Entry{
+		Kind: Node, Subject: "node " + node, Notify: IfLasting, NeedsHost: true,
+		Text:   "host.proxmox.nodes lists " + node + ", but the cluster has no such node",
+		Remedy: "Remove it there, or correct its name, and restart the service",
+	}
+}
+
+// UnlistedNodes is the subject of the entry of [OfUnlistedNodes].
+const UnlistedNodes = "unlisted"
+
+// OfUnlistedNodes is the entry of members whose addresses aren't configured.
+func OfUnlistedNodes(nodes []string) Entry {
+	return Entry{
+		Kind: Node, Subject: UnlistedNodes, Notify: IfLasting, NeedsHost: true,
+		Text:   "host.proxmox.nodes lacks " + brief(strings.Join(nodes, ", ")) + ". Only a listed node can stand in if another one is lost",
+		Remedy: "Run sudo writ setup while those nodes are online. Or add their addresses there, and restart the service",
 	}
 }
 

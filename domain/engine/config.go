@@ -54,10 +54,13 @@ type Config struct {
 	OpLaunched func(ctx context.Context, n op.Nonce, in op.Intent) error
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
-	Clock      journal.Clock
-	Random     func() op.Claim // returns 128 unpredictable random bits
-	Log        *slog.Logger
-	Tracer     Tracer // may be nil
+	// IsNodeRemoved reports from memory whether the cluster has lost a member. It only words advice. Optional.
+	IsNodeRemoved func(node string) bool
+
+	Clock  journal.Clock
+	Random func() op.Claim // returns 128 unpredictable random bits
+	Log    *slog.Logger
+	Tracer Tracer // may be nil
 
 	Timing journal.Intervals // zero: journal.DefaultIntervals
 	// Pending lists all ops that are in flight on record, and those that failed behind a fence that still

@@ -22,6 +22,7 @@ func (e *Engine) Advise(o *op.Op) *job.Advice {
 	if d.Cause == "" && l != nil && l.recovery == nil {
 		d.Cause = job.CauseRunning
 	}
+	e.addLostNode(o, &d)
 
 	switch _, halt := e.settlingTerm(); halt { //nolint:exhaustive // a term has no other causes
 	case job.CauseStandby, job.CauseOldCopy:
@@ -30,6 +31,39 @@ func (e *Engine) Advise(o *op.Op) *job.Advice {
 		d.Cause = halt
 	}
 	return job.Advise(o, d)
+}
+
+// addLostNode adds what is known about the node that holds an op up.
+func (e *Engine) addLostNode(o *op.Op, d *job.Doubt) {
+	node := nodeOf(o)
+	if o.State == op.StateStarted {
+		if d.Ahead = e.recovery.unreachableOn(o.Started.Target); d.Ahead != nil {
+			node = d.Ahead.Node
+		}
+	}
+	d.NodeRemoved = e.cfg.IsNodeRemoved != nil && e.cfg.IsNodeRemoved(node)
+}
+
+// nodeOf returns the node of an op's announced call; empty if there is none.
+func nodeOf(o *op.Op) string {
+	if o.Launching == nil {
+		return ""
+	}
+	return o.Launching.Node
+}
+
+// unreachableOn returns the op on a target whose node doesn't answer; nil if there is none.
+func (r *recovery) unreachableOn(t op.Target) (first *job.Ahead) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for n, p := range r.parked {
+		blocks := p.target == t.Key() && p.mayStillAct && p.doubt.Cause == job.CauseUnreachable
+		if blocks && (first == nil || n < first.Nonce) {
+			first = &job.Ahead{Nonce: n, Node: p.node}
+		}
+	}
+	return first
 }
 
 // settlingTerm returns the term in which people can settle ops; nil if there is none. The cause is empty if that term is ready.

@@ -24,6 +24,7 @@ type parkedOp struct {
 	tries   int
 	retryAt time.Time
 	target  string // blocked while the op's request may still act
+	node    string // of the announced call
 	alarmed bool   // an alarm was raised
 
 	mayStillAct bool
@@ -42,7 +43,7 @@ func (p parkedOp) after(o *op.Op, look job.Doubt) parkedOp {
 		p.tries = 0
 	}
 
-	p.attempt = o.Attempt
+	p.attempt, p.node = o.Attempt, nodeOf(o)
 	p.doubt = p.doubt.Then(look)
 	return p
 }

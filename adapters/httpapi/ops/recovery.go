@@ -270,7 +270,7 @@ func waitsFor(o *op.Op) string {
 // whatToCheck returns what people should check before they settle an attempt.
 func whatToCheck(o *op.Op) []string {
 	if o.State == op.StateStarted {
-		return []string{"nothing: nothing was sent to the host, and the op will end by itself"}
+		return []string{"nothing: nothing was sent to the host"}
 	}
 
 	l := o.Launching

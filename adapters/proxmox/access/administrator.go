@@ -116,9 +116,12 @@ func (a *Administrator) Do(ctx context.Context, method, path string, params url.
 		return err
 	}
 	defer res.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(res.Body, 1<<20))
+	data, err := io.ReadAll(io.LimitReader(res.Body, api.MaxReply+1))
 	if err != nil {
 		return fmt.Errorf("%s %s: the answer broke off: %w", method, path, err)
+	}
+	if len(data) > api.MaxReply {
+		return fmt.Errorf("%s %s: the answer is longer than writ's limit of %d MiB", method, path, api.MaxReply>>20)
 	}
 
 	var answer struct {

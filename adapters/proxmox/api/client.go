@@ -101,7 +101,7 @@ func NewClient(o Options) (*Client, error) {
 		return Endpoint{
 			URL:    base,
 			pools:  p,
-			reads:  libraryClient(base, &guardedTransport{base: reads, limit: maxReply, observe: o.Observe}),
+			reads:  libraryClient(base, &guardedTransport{base: reads, limit: MaxReply, observe: o.Observe}),
 			writes: libraryClient(base, &guardedTransport{base: writes, limit: maxLaunchReply, mutating: true, observe: o.Observe}),
 		}, nil
 	}

@@ -118,6 +118,10 @@ type Certificate struct {
 
 // CertificateAt connects as for a request but sends none.
 func (c *Client) CertificateAt(ctx context.Context, at Endpoint) (*Certificate, error) {
+	if err := checkSilence(ctx, at.URL.Host, ""); err != nil {
+		return nil, &ConnectError{at.URL.Host, err}
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.PollTimeout)
 	defer cancel()
 

@@ -18,9 +18,11 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Limits for answers. A list of ten thousand guests has about five megabytes.
+// MaxReply limits the answer to a read, in bytes. A list of ten thousand guests has about five megabytes.
+const MaxReply = 32 << 20
+
+// Limits for other answers.
 const (
-	maxReply       = 32 << 20
 	maxLaunchReply = 1 << 20
 	maxErrorReply  = 64 << 10
 )
@@ -136,6 +138,10 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 		// The first request was sent, and the caller knows of only one. So this error must not count as proof that nothing was
 		// sent.
 		return fail(true, errors.New("refused: the call's one request was already sent"))
+	}
+
+	if err := checkSilence(req.Context(), req.URL.Host, pathBelowRoot(req)); err != nil {
+		return fail(false, err)
 	}
 
 	// GotConn comes after the handshake and before the first byte of the request. If the request is cancelled right

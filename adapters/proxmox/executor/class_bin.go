@@ -129,7 +129,7 @@ func probeMarks(ctx context.Context, p *Probe) (host.Finding, error) {
 	if p.taskSucceeded() {
 		return newFinding(op.EffectDone, nil, "the host has confirmed the change"), nil
 	}
-	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
+	at, err := p.Host.LocateFor(ctx, p.Before.Node, p.Guest)
 	if err != nil {
 		return host.Finding{}, err
 	}

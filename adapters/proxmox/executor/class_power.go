@@ -138,7 +138,7 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		killed: wasKilled(p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus),
 	}
 
-	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
+	at, err := p.Host.LocateFor(ctx, p.Before.Node, p.Guest)
 	switch {
 	case err != nil && inventory.IsHidden(err):
 		w.unknown = err.Error()

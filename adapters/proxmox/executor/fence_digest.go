@@ -25,7 +25,7 @@ func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence
 	line := inventory.KeptLine(string(t.Announced.Nonce))
 	written := false // the host has accepted the digest, or may have
 	for try := 0; ; try++ {
-		at, err := h.Locate(ctx, t.Node, t.Guest)
+		at, err := h.LocateFor(ctx, t.Node, t.Guest)
 		if err != nil {
 			return host.Fence{Reasons: []string{fmt.Sprintf("the guest could not be read: %v", err)}}, ctx.Err()
 		}

@@ -156,7 +156,7 @@ func digestWithoutProtection(config *inventory.GuestConfig) string {
 
 // identify finds the guest through a quorate node, and reports whether it is the announced one.
 func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
-	where, err := f.host.Locate(ctx, f.attempt.Seen.Node, f.attempt.Guest)
+	where, err := f.host.LocateFor(ctx, f.attempt.Seen.Node, f.attempt.Guest)
 	switch {
 	case err != nil:
 		f.addReason("the guest could not be read, so it was not protected: %v", err)

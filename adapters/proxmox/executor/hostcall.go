@@ -119,7 +119,7 @@ func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.
 // rights, because the class has none. That takes time, so the old values are read once more.
 func (x callExecutor) prepare(ctx context.Context, a host.Attempt, announced *op.Launching) error {
 	if x.host.Service == nil {
-		return nil
+		return x.host.checkQuorum(ctx, announced.Node)
 	}
 	unchanged := func(ctx context.Context, _ *inventory.Cluster, _ Attempt) error {
 		old, _, err := a.Caller.Look(ctx)

@@ -67,10 +67,18 @@ type State struct {
 	Quorate bool
 	Online  map[string]bool
 	Local   string // the node that answered; empty if unknown
+
+	version int // of corosync's configuration; 0 if unknown
+}
+
+// HasMember reports whether a node belongs to the cluster, online or not.
+func (s State) HasMember(node string) bool {
+	_, isMember := s.Online[node]
+	return isMember
 }
 
 // State returns the state that one node sees. After a split, other nodes may see another one. If several nodes are configured,
-// the answer of a node without a cluster is a *LoneNodeError.
+// the answer of a node without a cluster, or with a new one that lacks most of them, is a *LoneNodeError.
 func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 	s, err := cl.listedState(ctx, at)
 	if err != nil {
@@ -87,11 +95,12 @@ func (cl *Cluster) State(ctx context.Context, at api.Endpoint) (State, error) {
 func (cl *Cluster) listedState(ctx context.Context, at api.Endpoint) (State, error) {
 	const path = "/cluster/status"
 	var rows []struct {
-		Type    string    `json:"type"`
-		Name    string    `json:"name"`
-		Quorate *api.Flag `json:"quorate"`
-		Online  *api.Flag `json:"online"`
-		Local   *api.Flag `json:"local"`
+		Type    string     `json:"type"`
+		Name    string     `json:"name"`
+		Version api.Number `json:"version"`
+		Quorate *api.Flag  `json:"quorate"`
+		Online  *api.Flag  `json:"online"`
+		Local   *api.Flag  `json:"local"`
 	}
 	if err := cl.Read(ctx, at, path, &rows); err != nil {
 		return State{}, err
@@ -103,7 +112,7 @@ func (cl *Cluster) listedState(ctx context.Context, at api.Endpoint) (State, err
 		switch {
 		case row.Type == "cluster" && row.Quorate != nil:
 			clusters++
-			s.Quorate = bool(*row.Quorate)
+			s.Quorate, s.version = bool(*row.Quorate), int(row.Version)
 		case row.Type == "node" && row.Online != nil:
 			s.Online[row.Name] = bool(*row.Online)
 			if row.Local != nil && bool(*row.Local) {
@@ -115,6 +124,8 @@ func (cl *Cluster) listedState(ctx context.Context, at api.Endpoint) (State, err
 	}
 
 	switch {
+	case clusters == 1 && cl.isNewCluster(s) && !cl.hasMostNodes(s):
+		return State{}, &LoneNodeError{Node: s.Local, Configured: len(cl.Nodes), NewCluster: true}
 	case clusters == 1:
 	case clusters == 0 && len(s.Online) == 1 && cl.hasSeveralNodes():
 		return State{}, &LoneNodeError{Node: s.Local, Configured: len(cl.Nodes)}
@@ -196,10 +207,16 @@ type VMIDStatus struct {
 
 // VMIDStatus asks a quorate node, or else another one.
 func (cl *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) {
+	return cl.VMIDStatusFor(ctx, "", vmid)
+}
+
+// VMIDStatusFor is VMIDStatus for the guest of an op on a node. Only a cluster that has this node can prove what became of the guest:
+// any other one may never have known it, or may have dropped its configuration while the disks are whole.
+func (cl *Cluster) VMIDStatusFor(ctx context.Context, node string, vmid int) (VMIDStatus, error) {
 	var old *VMIDStatus
 	var failed []error
 	for _, at := range cl.endpoints(ctx, "") {
-		v, err := cl.vmidStatusAt(ctx, at, vmid)
+		v, err := cl.vmidStatusAt(ctx, at, node, vmid)
 		switch {
 		case err != nil:
 			failed = append(failed, err)
@@ -216,13 +233,16 @@ func (cl *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error)
 }
 
 // vmidStatusAt gets all answers from one node, and so from one copy of the cluster's state.
-func (cl *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, vmid int) (VMIDStatus, error) {
+func (cl *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, node string, vmid int) (VMIDStatus, error) {
 	ctx = api.ReadAgain(ctx) // the order of the answers is the proof
 	before, err := cl.State(ctx, at)
 	if err != nil {
 		return VMIDStatus{}, err
 	}
 	if err := cl.checkMember(at, before); err != nil {
+		return VMIDStatus{}, err
+	}
+	if err := before.checkHas(node); err != nil {
 		return VMIDStatus{}, err
 	}
 

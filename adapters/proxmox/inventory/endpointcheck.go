@@ -63,3 +63,19 @@ func (cl *Cluster) checkEndpoints(ctx context.Context, front api.Endpoint, ask b
 	asking.Wait()
 	return all
 }
+
+// NodesAtUsualAddress asks the usual address several times, and returns the nodes that have answered, sorted. It stops at the first
+// error. It closes the idle connections each time, because a balancer may only choose a node for a new one.
+func (cl *Cluster) NodesAtUsualAddress(ctx context.Context, tries int) (nodes []string) {
+	for range tries {
+		cl.Close()
+		state, err := cl.listedState(api.ReadAgain(ctx), cl.Front)
+		if err != nil {
+			break
+		}
+		nodes = append(nodes, state.Local)
+	}
+
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}

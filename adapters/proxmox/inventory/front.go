@@ -34,6 +34,8 @@ type Fallback struct {
 type FrontChoice struct {
 	turn chan struct{}               // held during a choice
 	last atomic.Pointer[frontChosen] // nil before the first choice
+
+	members atomic.Pointer[State] // the last answer of a member with quorum; nil before the first
 }
 
 type frontChosen struct {
@@ -147,11 +149,15 @@ func (cl *Cluster) checkFront(ctx context.Context, at api.Endpoint) error {
 		return err
 	}
 
-	live, err := cl.liveQuorum(ctx, at, state.Local)
-	if err == nil && !live {
+	switch live, err := cl.liveQuorum(ctx, at, state.Local); {
+	case err != nil:
+		return err
+	case !live:
 		return errNoQuorum(state.Local)
 	}
-	return err
+
+	cl.front.members.Store(&state)
+	return nil
 }
 
 // hasFailedAsFront reports whether an endpoint has failed its check in the last choice.

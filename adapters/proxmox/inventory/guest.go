@@ -91,6 +91,17 @@ type Location struct {
 // Locate reads a guest's configuration. It tries the hinted node first, because guests seldom move, and then
 // follows the cluster's list.
 func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Location, error) {
+	return cl.locate(ctx, hint, "", g)
+}
+
+// LocateFor is Locate for the guest of an op on a node. If that node doesn't show the guest, only its cluster may say where the guest
+// is: see [Cluster.VMIDStatusFor].
+func (cl *Cluster) LocateFor(ctx context.Context, node string, g op.Guest) (Location, error) {
+	return cl.locate(ctx, node, node, g)
+}
+
+// locate only accepts the answers of a cluster that has a member, unless that name is empty.
+func (cl *Cluster) locate(ctx context.Context, hint, member string, g op.Guest) (Location, error) {
 	config, firstErr := cl.ReadConfig(ctx, hint, g)
 	if firstErr == nil {
 		return Location{Found: true, Config: config}, nil
@@ -104,10 +115,10 @@ func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Locatio
 	case err != nil:
 		return Location{}, errors.Join(firstErr, err)
 	case !listed:
-		return cl.confirmAbsence(ctx, g, firstErr)
+		return cl.confirmAbsence(ctx, member, g, firstErr)
 	case p.Guest.Type != g.Type:
 		// A VMID belongs to one guest only.
-		return cl.confirmOther(ctx, p)
+		return cl.confirmOther(ctx, member, p)
 	case p.Node == hint:
 		if IsNoGuest(firstErr, hint, g) {
 			return Location{}, fmt.Errorf("it is moving or being removed; try again: %w", firstErr)
@@ -115,6 +126,9 @@ func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Locatio
 		return Location{}, firstErr
 	}
 
+	if err := cl.confirmMove(ctx, member, p); err != nil {
+		return Location{}, err
+	}
 	if config, err = cl.ReadConfig(ctx, p.Node, g); err != nil {
 		return Location{}, err
 	}
@@ -141,8 +155,8 @@ func IsHidden(err error) bool {
 }
 
 // confirmAbsence checks that a guest which isn't listed doesn't exist.
-func (cl *Cluster) confirmAbsence(ctx context.Context, g op.Guest, cause error) (Location, error) {
-	v, err := cl.VMIDStatus(ctx, g.VMID)
+func (cl *Cluster) confirmAbsence(ctx context.Context, member string, g op.Guest, cause error) (Location, error) {
+	v, err := cl.VMIDStatusFor(ctx, member, g.VMID)
 	switch {
 	case err != nil:
 		return Location{}, errors.Join(cause, err)
@@ -154,9 +168,22 @@ func (cl *Cluster) confirmAbsence(ctx context.Context, g op.Guest, cause error) 
 	return Location{}, nil
 }
 
+// confirmMove checks that a guest's new node is in a cluster with a member, unless that name is empty.
+func (cl *Cluster) confirmMove(ctx context.Context, member string, p Placement) error {
+	if member == "" {
+		return nil
+	}
+
+	state, err := cl.State(ctx, cl.At(p.Node))
+	if err != nil {
+		return err
+	}
+	return state.checkHas(member)
+}
+
 // confirmOther checks that a guest of another type has the VMID.
-func (cl *Cluster) confirmOther(ctx context.Context, p Placement) (Location, error) {
-	v, err := cl.VMIDStatus(ctx, p.Guest.VMID)
+func (cl *Cluster) confirmOther(ctx context.Context, member string, p Placement) (Location, error) {
+	v, err := cl.VMIDStatusFor(ctx, member, p.Guest.VMID)
 	switch {
 	case err != nil:
 		return Location{}, err

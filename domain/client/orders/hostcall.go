@@ -3,6 +3,7 @@ package orders
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -237,6 +238,9 @@ func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (op.Obstac
 			return op.Because("the job could prune its backups in a place that can't be listed: give the job a storage"), nil
 		}
 		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, storage)
+		if lost, ok := errors.AsType[*host.LostGuestError](err); ok {
+			return op.Obstacle{}, unavailable("%s is or was in the recycle bin, and may have data on that storage, but %v", g.Name(), lost)
+		}
 		if err != nil {
 			return op.Obstacle{}, unavailable(
 				"%s is or was in the recycle bin, and may have backups there: %v. "+

@@ -93,12 +93,40 @@ var explanations = map[Cause]Advice{
 	},
 }
 
+// onRemovedNode replaces the advice that needs the op's node. Proxmox VE forbids switching a removed node on with its old configuration.
+var onRemovedNode = Advice{
+	Why:  "NODE is no longer a member of the cluster",
+	Ends: EndsByPeople, Outlook: "This needs a person: only a cluster with NODE can prove what the operation did.",
+	Next: "Don't reconnect NODE with its old configuration. Make sure that it is off or runs no task, " +
+		"check the target and its disks, and settle the operation.",
+}
+
+// behindLostNode is the advice for an op that waits for one whose node doesn't answer.
+func behindLostNode(ahead *Ahead, removed bool) Advice {
+	a := Advice{
+		Why:  fmt.Sprintf("it is waiting for operation %.8s, whose node %s doesn't answer", string(ahead.Nonce), ahead.Node),
+		Ends: EndsAfterRepair, Outlook: "Nothing was sent to the host, and it can't run before that operation has ended.",
+		Next: fmt.Sprintf("Bring %s back. If it is lost for good, settle that operation: see `writ recovery show %.8s`.",
+			ahead.Node, string(ahead.Nonce)),
+	}
+	if removed {
+		a.Why = fmt.Sprintf("it is waiting for operation %.8s, whose node %s is no longer a member of the cluster",
+			string(ahead.Nonce), ahead.Node)
+		a.Next = fmt.Sprintf("Settle that operation: see `writ recovery show %.8s`.", string(ahead.Nonce))
+	}
+	return a
+}
+
 // explain returns the sentences of the advice.
 func (s *situation) explain() Advice {
 	a := explanations[s.Cause]
 	link := ", and "
 
 	switch {
+	case s.Cause == CauseQueued && s.Ahead != nil:
+		a = behindLostNode(s.Ahead, s.NodeRemoved)
+	case s.NodeRemoved && (s.Cause == CauseUnreachable || s.Cause == CauseLateCall):
+		a = onRemovedNode
 	case s.Cause == CauseStandby:
 		a.Why += " (" + s.Leader + ")"
 		a.Next = "Ask the leader."

@@ -44,8 +44,17 @@ type Doubt struct {
 	Succeeded bool         // the host has reported success
 	Shown     host.Finding // the last finding of damage, or else of any effect
 
+	NodeRemoved bool   // the cluster no longer has the op's node, or that of the op ahead
+	Ahead       *Ahead // nil unless the op is queued behind one whose node doesn't answer
+
 	Leader    string    // describes the leader, with CauseStandby
 	NextCheck time.Time // zero while a job is working on the op
+}
+
+// An Ahead is an op that holds the target for which another one is waiting.
+type Ahead struct {
+	Nonce op.Nonce
+	Node  string
 }
 
 // Note adds what the result of a command shows.

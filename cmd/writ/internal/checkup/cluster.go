@@ -9,10 +9,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/hosttrust"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/attention"
@@ -26,6 +28,15 @@ func (c *Checkup) Quorum(front inventory.EndpointCheck) {
 	}
 	c.add(Fail, "quorum", "bring the other nodes back; nothing is launched until then", "node %s has no quorum", console.OrDash(front.Node))
 	c.list(attention.OfLostQuorum())
+}
+
+// Fallback returns the entry of the fallback node, or false if the usual node is in use. It sends nothing.
+func Fallback(conf *config.Config, host *proxmox.Host) (attention.Entry, bool) {
+	fallback, ok := host.Fallback()
+	if usual := host.UsualNode(); ok && host.IsRemoved(usual) {
+		return attention.OfRemovedUsualNode(usual, fallback.Node, conf.Host.Proxmox.Nodes[fallback.Node]), true
+	}
+	return attention.OfFallback(fallback.Node), ok
 }
 
 // Certificates checks the certificates that the nodes have shown. The service lists untrusted ones as its handshakes meet them.
@@ -76,11 +87,7 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 	}
 
 	online := endpoints[0].Online
-	for _, node := range slices.Sorted(maps.Keys(urls)) {
-		if _, there := online[node]; !there {
-			c.failNode(node, "node "+node, "correct host.proxmox.nodes", "the cluster has no such node")
-		}
-	}
+	c.compareMembers(online)
 
 	for _, node := range slices.Sorted(maps.Keys(online)) {
 		c.progress("look at node " + node)
@@ -97,6 +104,9 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 		case !listed:
 			c.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes",
 				"online, and its URL is not known: writ can't make sure that a lost request there is harmless")
+		case errors.Is(s.Err, context.DeadlineExceeded):
+			c.failNode(node, "node "+node, NodeRemedy(node, s.Err), "%s: %v", s.URL, s.Err)
+			continue // its other checks would only repeat that
 		case s.Err != nil:
 			c.failNode(node, "node "+node, "correct host.proxmox.nodes, or its certificate", "%s: %v", s.URL, s.Err)
 		case s.Node != node:
@@ -110,6 +120,30 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 
 		c.checkClock(ctx, node)
 		more(node)
+	}
+}
+
+// compareMembers compares the configured nodes with the cluster's members, which are the keys of online.
+func (c *Checkup) compareMembers(online map[string]bool) {
+	for _, node := range slices.Sorted(maps.Keys(c.Host.Nodes)) {
+		if _, isMember := online[node]; isMember {
+			continue
+		}
+
+		c.add(Fail, "node "+node, "correct host.proxmox.nodes, and restart the service", "the cluster has no such node")
+		if _, hasOwnEntry := c.Host.Fallback(); !hasOwnEntry || node != c.Host.UsualNode() {
+			c.list(attention.OfRemovedNode(node))
+		}
+	}
+
+	unlisted := slices.DeleteFunc(slices.Sorted(maps.Keys(online)), func(node string) bool {
+		_, listed := c.Host.Nodes[node]
+		return listed
+	})
+	if len(online) > 1 && len(unlisted) > 0 {
+		e := attention.OfUnlistedNodes(unlisted)
+		c.add(Warn, "nodes", e.Remedy, "%s", e.Text)
+		c.list(e)
 	}
 }
 

@@ -239,7 +239,7 @@ func Remedy(err error) string {
 
 	switch {
 	case alone:
-		return "see whether the node is in a cluster: pvecm status. After a change of host.proxmox.nodes, restart the service"
+		return "see whether the node is in a cluster: pvecm status. After a change of the configuration, restart the service"
 	case refused && untrusted.Follows:
 		return "run " + untrusted.Command + ", and compare the certificate that it shows with the node's own: pvenode cert info"
 	case answered && answer.Status == http.StatusUnauthorized:

@@ -85,6 +85,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	var err error
 	s.Engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.Host),
+		IsNodeRemoved:     s.Host.IsRemoved,
 		Executors:         s.metrics.Executors(s.Host.Executors()),
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
 )
@@ -43,8 +44,8 @@ func (s *Service) noteSwitch(ctx context.Context, to inventory.Fallback) {
 }
 
 func (l look) fallback() []attention.Entry {
-	if fallback, ok := l.service.Host.Fallback(); ok {
-		return []attention.Entry{attention.OfFallback(fallback.Node)}
+	if e, ok := checkup.Fallback(l.service.opts.Config, l.service.Host); ok {
+		return []attention.Entry{e}
 	}
 	return nil
 }

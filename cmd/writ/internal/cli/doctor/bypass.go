@@ -26,6 +26,7 @@ func listBypass(ctx context.Context, c *console.Console, o Options, emergency ne
 			return e
 		}
 	}
+	ctx = dr.skipSilentNodes(ctx)
 	now, err := dr.host.Time(ctx) // by which the host judges what has expired
 	if err != nil {
 		now = dr.now()

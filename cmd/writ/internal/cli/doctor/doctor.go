@@ -159,6 +159,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 
 	// Check the policy first, because it determines what the service needs.
 	policy := dr.checkPolicy()
+	ctx = dr.skipSilentNodes(ctx)
 	dr.checkHost(ctx)
 	dr.checkRights(ctx)
 	dr.checkUserConfig(ctx)

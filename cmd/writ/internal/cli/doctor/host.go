@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -20,10 +21,27 @@ import (
 	"github.com/writ-pve/writ/domain/hostversion"
 )
 
+// Doctor ends within 30 seconds, however many nodes are silent. It may wait twice for nodes, once for a balancer, and twice for a
+// service that waits five seconds for the host.
+const (
+	nodeTimeout     = 7 * time.Second
+	balancerTimeout = 3 * time.Second
+	balancerTries   = 6
+)
+
+// skipSilentNodes returns a context under which no check waits for a silent node.
+func (dr *doctor) skipSilentNodes(ctx context.Context) context.Context {
+	if dr.fileMissing(pvehost.CAFileKey) {
+		return ctx // nothing is sent
+	}
+
+	dr.progress("ask who answers")
+	return dr.host.SkipSilentNodes(ctx, nodeTimeout, !dr.fileMissing(pvehost.TokenFileKey))
+}
+
 // checkHost checks the cluster and its nodes.
 func (dr *doctor) checkHost(ctx context.Context) {
 	dr.shared().Secrets(dr.missingFiles)
-	dr.progress("ask who answers")
 	look := dr.host.CheckEndpoints
 	askable := !dr.fileMissing(pvehost.TokenFileKey)
 	switch {
@@ -53,6 +71,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 
 	dr.diagnosis.ok("api", "%s answers; it is node %s", first.URL, console.OrDash(first.Node))
 	dr.checkFallback()
+	dr.checkBalancer(ctx, first)
 	dr.checkVersion(ctx)
 	dr.checkVMIDReuse(ctx)
 	dr.checkCertificates(endpoints)
@@ -61,10 +80,31 @@ func (dr *doctor) checkHost(ctx context.Context) {
 }
 
 func (dr *doctor) checkFallback() {
-	if fallback, ok := dr.host.Fallback(); ok {
-		dr.diagnosis.add(Fail, "fallback",
-			"bring that node back, or correct host.proxmox.url: writ setup needs it, and so do cluster-wide changes that need approval",
+	if e, ok := checkup.Fallback(dr.conf, dr.host); ok {
+		fallback, _ := dr.host.Fallback()
+		remedy := "bring that node back, unless it was removed from the cluster, or correct host.proxmox.url: " +
+			"writ setup needs it, and so do cluster-wide changes that need approval"
+		if dr.host.IsRemoved(dr.host.UsualNode()) {
+			remedy = e.Remedy
+		}
+		dr.diagnosis.add(Fail, "fallback", remedy,
 			"using the fallback node %s instead of %s: %v", fallback.Node, dr.conf.Host.Proxmox.URL, fallback.Why)
+	}
+}
+
+// checkBalancer warns if the usual address leads to changing nodes. It can't notice a balancer that keeps a client on one node.
+func (dr *doctor) checkBalancer(ctx context.Context, front inventory.EndpointCheck) {
+	if len(front.Online) < 2 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, balancerTimeout)
+	defer cancel()
+	if nodes := dr.host.NodesAtUsualAddress(ctx, balancerTries); len(nodes) > 1 {
+		dr.diagnosis.add(Warn, "balancer", "put one node's own address into host.proxmox.url, and list all nodes in host.proxmox.nodes: "+
+			"writ then switches to another node by itself",
+			"host.proxmox.url is answered by changing nodes (%s), so writ can't tell which node has confirmed something",
+			strings.Join(nodes, ", "))
 	}
 }
 

@@ -15,7 +15,12 @@ func (dr *doctor) checkAttention(ctx context.Context) {
 	}
 	own := Diagnosis{Checks: slices.Clone(dr.diagnosis.Checks)}
 	for _, e := range dr.askStatus(ctx).Attention {
-		if state, isNews := own.stateOf(attention.Kind(e.Kind)); isNews {
+		state, isNews := own.stateOf(attention.Kind(e.Kind))
+		if attention.Kind(e.Kind) == attention.Node && e.Subject == attention.UnlistedNodes {
+			// Ops still run. If doctor's own check has passed, the service has yet to read the changed configuration.
+			state, isNews = Warn, !slices.ContainsFunc(own.Checks, func(f Finding) bool { return f.Check == "nodes" })
+		}
+		if isNews {
 			dr.diagnosis.add(state, "attention", e.Remedy, "%s", e.Text)
 		}
 	}
