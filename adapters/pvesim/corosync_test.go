@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -19,6 +20,7 @@ func TestNodeWithoutCorosyncAnswersFromOldFiles(t *testing.T) {
 		"stopped":       {cluster.CorosyncStopped, "[{cluster 1 0} {node 0 1} {node 0 1}]", "[{quorum 0 0}]"},
 		"never started": {cluster.CorosyncNeverStarted, "[{node 0 1}]", "[{quorum 0 0}]"},
 		"removed":       {cluster.CorosyncRemoved, "[{node 0 1}]", "[{quorum 1 0}]"},
+		"founded":       {cluster.CorosyncFounded, "[{cluster 1 0} {node 0 1}]", "[{quorum 1 0}]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sim, err := pvesim.New(pvesim.Options{Nodes: []string{"pve1", "pve2"}})
@@ -56,7 +58,12 @@ func TestNodeWithoutCorosyncAnswersFromOldFiles(t *testing.T) {
 			check(t, "the newer VMID there", get("pve1", "/cluster/nextid", "vmid=300").Status, 200)
 			check(t, "the other node's status", rows("pve2", "/cluster/status"), "[{cluster 1 0} {node 0 0} {node 0 1}]")
 
-			check(t, "the return", sim.Node("pve1", pvesim.NodeControl{Corosync: cluster.CorosyncRunning}), nil)
+			check(t, "pvecm delnode", sim.Node("pve1", pvesim.NodeControl{Member: new(false)}), nil)
+			check(t, "the status without it", rows("pve2", "/cluster/status"), "[{cluster 1 0} {node 0 1}]")
+			check(t, "the version without it", strings.Contains(string(get("pve2", "/cluster/status", "").Body), `"version":3`), true)
+			check(t, "a call about it", strings.HasPrefix(get("pve2", "/nodes/pve1/time", "").Reason, "hostname lookup"), true)
+
+			check(t, "the return", sim.Node("pve1", pvesim.NodeControl{Member: new(true)}), nil)
 			check(t, "its status afterwards", rows("pve1", "/cluster/status"), "[{cluster 1 0} {node 0 1} {node 0 1}]")
 			check(t, "the newer VMID afterwards", get("pve1", "/cluster/nextid", "vmid=300").Status, 400)
 		})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 )
 
@@ -32,5 +33,22 @@ func TestAdministratorSendsEachRequestOnce(t *testing.T) {
 		if got := r.Requests(); len(got) != 2 {
 			t.Errorf("%s: got the requests %q, want each once", name, got)
 		}
+	}
+}
+
+func TestAdministratorReadsAsMuchAsTheService(t *testing.T) {
+	const path = "/cluster/resources"
+	read := func(size int) (text string, err error) {
+		r := proxmoxtest.NewRawHost(t).On("GET "+path, proxmoxtest.Data(`"`+strings.Repeat("x", size)+`"`))
+		admin := access.AdministratorWithToken(r.URL(), nil, proxmoxtest.Token, proxmoxtest.Secret)
+		err = admin.Do(t.Context(), http.MethodGet, path, nil, &text)
+		return text, err
+	}
+
+	if text, err := read(2 << 20); err != nil || len(text) != 2<<20 {
+		t.Errorf("got %d bytes, %v; want all of 2 MiB", len(text), err)
+	}
+	if _, err := read(api.MaxReply); err == nil || !strings.Contains(err.Error(), "limit of 32 MiB") {
+		t.Errorf("got %v, want the limit", err)
 	}
 }

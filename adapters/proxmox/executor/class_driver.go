@@ -119,7 +119,7 @@ func (c *Driver) lastLook(ctx context.Context, h *inventory.Cluster, in op.Inten
 // locks and snapshots. Its status is not in there.
 func (c *Driver) lookAtTarget(ctx context.Context, h *inventory.Cluster, in op.Intent, survey op.Observed) (op.Observed, error) {
 	t := in.Target
-	state, err := h.State(ctx, h.At(survey.Node)) // first: the target comes last
+	state, err := h.StateBeforeLaunch(ctx, survey.Node) // first: the target comes last
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 	}

@@ -26,6 +26,15 @@ func (x callExecutor) Observe(ctx context.Context, a host.Attempt) (op.Observed,
 	if err != nil || !seen.Found {
 		return seen, err
 	}
+
+	if a.Survey != nil && x.host.Service == nil && len(x.host.Nodes) < 2 {
+		state, err := x.host.StateBeforeLaunch(ctx, seen.Node)
+		if err != nil {
+			return op.Observed{}, err
+		}
+		seen.Quorate = state.Quorate
+	}
+
 	if a.Planned {
 		if seen.Plan, err = x.host.Digest(ctx, a, seen); err != nil {
 			return op.Observed{}, err
@@ -119,7 +128,7 @@ func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.
 // rights, because the class has none. That takes time, so the old values are read once more.
 func (x callExecutor) prepare(ctx context.Context, a host.Attempt, announced *op.Launching) error {
 	if x.host.Service == nil {
-		return x.host.checkQuorum(ctx, announced.Node)
+		return nil
 	}
 	unchanged := func(ctx context.Context, _ *inventory.Cluster, _ Attempt) error {
 		old, _, err := a.Caller.Look(ctx)

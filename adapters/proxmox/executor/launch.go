@@ -81,8 +81,7 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 	}
 
 	var p *tokenIssuer
-	switch err = h.checkQuorum(ctx, t.Node); {
-	case err != nil:
+	switch {
 	case t.ByRoot:
 		as, err = h.asRoot(ctx, d, t, a.ExpiresAt)
 	case h.Service != nil:
@@ -96,19 +95,6 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 	}
 
 	return x.openAndSend(ctx, a, t, as, p, log)
-}
-
-// checkQuorum refuses a launch on a node that only seems to be a single one. With a service user, writing the attempt's token
-// proves the quorum.
-func (h *Launcher) checkQuorum(ctx context.Context, node string) error {
-	if h.Service != nil {
-		return nil
-	}
-
-	if err := h.CheckSingleNodeQuorum(ctx, node); err != nil {
-		return host.Definite(err)
-	}
-	return nil
 }
 
 // openAndSend takes the steps that must come right before the request, and sends it.

@@ -68,7 +68,8 @@ type State struct {
 	Online  map[string]bool
 	Local   string // the node that answered; empty if unknown
 
-	version int // of corosync's configuration; 0 if unknown
+	version int  // of corosync's configuration; 0 if unknown
+	single  bool // the node answers like one without a cluster
 }
 
 // HasMember reports whether a node belongs to the cluster, online or not.
@@ -130,7 +131,7 @@ func (cl *Cluster) listedState(ctx context.Context, at api.Endpoint) (State, err
 	case clusters == 0 && len(s.Online) == 1 && cl.hasSeveralNodes():
 		return State{}, &LoneNodeError{Node: s.Local, Configured: len(cl.Nodes)}
 	case clusters == 0 && len(s.Online) == 1:
-		s.Quorate = true // a node without a cluster
+		s.Quorate, s.single = true, true
 	default:
 		return State{}, fmt.Errorf("GET %s: %d clusters and %d nodes listed", path, clusters, len(s.Online))
 	}

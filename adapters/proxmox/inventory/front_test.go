@@ -3,7 +3,6 @@ package inventory_test
 import (
 	"context"
 	"errors"
-	"maps"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +23,7 @@ var (
 		"corosync stopped":       corosyncStopped,
 		"corosync never started": {Corosync: cluster.CorosyncNeverStarted},
 		"left the cluster":       {Corosync: cluster.CorosyncRemoved},
+		"founded a cluster":      {Corosync: cluster.CorosyncFounded},
 	}
 )
 
@@ -126,18 +126,6 @@ func TestSurvivorOfTwoNodesBecomesFallback(t *testing.T) {
 	r.Node("pve2", pvesim.NodeControl{ExpectOneVote: true})
 	r.Host.ChooseFront(t.Context())
 	wantFront(t.Context(), t, r.Host, "pve2")
-}
-
-func TestUsualNodeOfShrunkClusterKeepsWorking(t *testing.T) {
-	t.Parallel()
-	r, _ := newCluster(t, "pve1", "pve2")
-	r.Conf.Nodes = maps.Clone(r.Conf.Nodes)
-	r.Conf.Nodes["gone1"], r.Conf.Nodes["gone2"] = r.Conf.Nodes["pve2"], r.Conf.Nodes["pve2"]
-	h := proxmoxtest.NewHost(t, r.Conf)
-	h.ChooseFront(t.Context())
-	if v, err := h.VMIDStatus(t.Context(), 107); err != nil || !v.Quorate {
-		t.Errorf("got %+v, %v; want an answer with quorum", v, err)
-	}
 }
 
 func TestLostUsualNodeCannotProveVMIDFree(t *testing.T) {

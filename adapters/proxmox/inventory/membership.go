@@ -102,21 +102,17 @@ func (cl *Cluster) IsRemoved(node string) bool {
 	return node != "" && last != nil && !last.HasMember(node)
 }
 
-// CheckSingleNodeQuorum returns an error if at most one node is configured, and the usual node has no quorum right now.
+// StateBeforeLaunch is State at an op's node. Without a service user, it also asks a node that seems single for its live quorum.
 //
 // That node may have joined a cluster since setup. If it then boots without corosync, it answers like a single node, but can't write
-// its files. A destroy would delete the disks, and leave the configuration. HA's status shows quorum for a real single node.
-func (cl *Cluster) CheckSingleNodeQuorum(ctx context.Context, node string) error {
-	if cl.hasSeveralNodes() {
-		return nil // [Cluster.State] rejects a node that answers alone
+// its files. A destroy would delete the disks, and leave the configuration. With a service user, the attempt's token can't be written.
+func (cl *Cluster) StateBeforeLaunch(ctx context.Context, node string) (State, error) {
+	at := cl.At(node)
+	state, err := cl.State(ctx, at)
+	if err != nil || !state.single || cl.ServiceUser != "" {
+		return state, err
 	}
 
-	var rows []haStatusRow
-	if err := cl.Read(api.ReadAgain(ctx), cl.At(node), haStatusPath, &rows); err != nil {
-		return fmt.Errorf("ask for the quorum: %w", err)
-	}
-	if !slices.ContainsFunc(rows, func(row haStatusRow) bool { return row.Type == "quorum" && bool(row.Quorate) }) {
-		return fmt.Errorf("%w: see pvecm status, and start corosync if the node has joined a cluster", errNoQuorum(node))
-	}
-	return nil
+	state.Quorate, err = cl.liveQuorum(ctx, at, state.Local)
+	return state, err
 }

@@ -114,6 +114,7 @@ func TestDestroyRunsWhileUsualNodeIsLost(t *testing.T) {
 		"corosync stopped":       {loss: pvesim.NodeControl{Corosync: cluster.CorosyncStopped}},
 		"corosync never started": {loss: pvesim.NodeControl{Corosync: cluster.CorosyncNeverStarted}},
 		"left the cluster":       {loss: pvesim.NodeControl{Corosync: cluster.CorosyncRemoved}},
+		"founded a cluster":      {loss: pvesim.NodeControl{Corosync: cluster.CorosyncFounded}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/esdb"
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -139,7 +140,7 @@ func TestRevokedTokenEndsAtEveryInstance(t *testing.T) {
 	})
 }
 
-func TestReplacedSecretEndsHereUntilFileIsCopied(t *testing.T) {
+func TestReplacedSecretEndsAtEveryInstance(t *testing.T) {
 	inOwnProcess(t, 2, func(w *world) {
 		one, two := w.pair()
 		old := w.shareToken("ci", "--expires", "30d")
@@ -155,7 +156,7 @@ func TestReplacedSecretEndsHereUntilFileIsCopied(t *testing.T) {
 			Warnings []string
 		}
 		w.ask(&made, "token create ci --replace --expires 90d")
-		if said := strings.Join(made.Warnings, " "); !strings.Contains(said, "copy") || !strings.Contains(said, "only writ token revoke ci") {
+		if said := strings.Join(made.Warnings, " "); !strings.Contains(said, "copy") {
 			w.T.Errorf("got the warnings %q", made.Warnings)
 		}
 		if after := entryOf(); !after.Created.Equal(before.Created) || !after.Expires.After(before.Expires) { // passkeys depend on Created
@@ -164,6 +165,7 @@ func TestReplacedSecretEndsHereUntilFileIsCopied(t *testing.T) {
 
 		clocktest.Pass(spreading)
 		w.wantToken(one, old, http.StatusUnauthorized)
+		w.wantToken(two, old, http.StatusUnauthorized)
 		w.wantToken(one, made.Token, http.StatusOK)
 		w.wantAt(one, "status", false, "Instance two has other tokens")
 
@@ -171,6 +173,47 @@ func TestReplacedSecretEndsHereUntilFileIsCopied(t *testing.T) {
 		clocktest.Pass(spreading)
 		w.wantToken(two, old, http.StatusUnauthorized)
 		w.wantToken(two, made.Token, http.StatusOK)
+		w.wantAt(one, "status", true)
+	})
+}
+
+func TestNoCopyRevivesReplacedSecret(t *testing.T) {
+	inOwnProcess(t, 2, func(w *world) {
+		one, two := w.pair()
+		secrets := []string{w.shareToken("ci")}
+		files := []string{w.read(one.Path("tokens.yaml"))}
+
+		// The standby's file never has the second secret.
+		for _, in := range []*instance{one, two} {
+			var made struct{ Token string }
+			w.at = in
+			w.ask(&made, "token create ci --replace")
+			secrets, files = append(secrets, made.Token), append(files, w.read(in.Path("tokens.yaml")))
+		}
+
+		for i, want := range []int{http.StatusUnauthorized, http.StatusUnauthorized, http.StatusOK} {
+			for _, in := range []*instance{one, two} {
+				w.write(in.Path("tokens.yaml"), files[i])
+				clocktest.Pass(spreading)
+				w.wantToken(in, secrets[i], want)
+			}
+		}
+		w.wantAt(one, "audit verify", true, "SOUND")
+	})
+}
+
+func TestStandbyWithWrongClockCountsAsBroken(t *testing.T) {
+	inOwnProcess(t, 2, func(w *world) {
+		one, _ := w.pair()
+		w.wantAt(one, "status", true)
+
+		// The instances share the bubble's clock, so the host's is the one that moves.
+		w.must(w.Sim.Node("pve1", pvesim.NodeControl{Skew: new(time.Hour)}))
+		clocktest.Pass(time.Minute + spreading)
+		w.wantAt(one, "status", false, "Instance two can't take over, because its clock")
+
+		w.must(w.Sim.Node("pve1", pvesim.NodeControl{Skew: new(time.Duration(0))}))
+		clocktest.Pass(10 * time.Minute)
 		w.wantAt(one, "status", true)
 	})
 }
