@@ -38,11 +38,12 @@ func (h *Host) guestsOn(ctx context.Context, node string) (vmids []int, _ error)
 // HeldOn returns a guest's disks and backups on a storage. It fails if the backups can't be listed, even if the storage is just
 // disabled: disabling needs no approval, so it must not hide them. A guest on a lost node is a *host.LostGuestError.
 func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error) {
-	if err := h.checkNodeOf(ctx, guest); err != nil {
+	node, err := h.onlineNodeOf(ctx, guest)
+	if err != nil {
 		return nil, err
 	}
 
-	seen, err := h.ReadGuest(ctx, guest)
+	seen, err := h.ReadGuest(ctx, op.Target{Node: node, Guest: guest.Guest})
 	if err != nil || !seen.Found {
 		return nil, err
 	}
@@ -70,18 +71,19 @@ func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]o
 	return held, err
 }
 
-// checkNodeOf returns an error if a guest's node is lost. It asks the cluster, because a call to that node could take a full timeout.
-func (h *Host) checkNodeOf(ctx context.Context, guest op.Target) error {
+// onlineNodeOf returns a guest's present node, or an error if that is lost. It asks the cluster, because a call to a lost node could
+// take a full timeout. For a guest that isn't listed, it returns the target's node.
+func (h *Host) onlineNodeOf(ctx context.Context, guest op.Target) (string, error) {
 	at, listed, err := h.FindVMID(ctx, guest.Owner())
 	if err != nil || !listed {
-		return err
+		return guest.Node, err
 	}
 
 	state, err := h.State(ctx, h.ActiveFront(ctx))
 	if err != nil || state.Online[at.Node] {
-		return err
+		return at.Node, err
 	}
-	return &host.LostGuestError{Guest: at.Guest, Node: at.Node, Removed: !state.HasMember(at.Node)}
+	return "", &host.LostGuestError{Guest: at.Guest, Node: at.Node, Removed: !state.HasMember(at.Node)}
 }
 
 // hostCall lists the guests that a node's reboot or shutdown stops, and what is on a storage that is removed. A host-call itself destroys
