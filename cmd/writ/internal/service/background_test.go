@@ -28,7 +28,8 @@ import (
 // unasked returns what the service knows without being asked, as its notices and metrics do.
 func (s *binSite) unasked() []attention.Entry {
 	l := look{service: s.service, now: time.Now()}
-	return attention.Collect(s.tb.Context(), []attention.Source{{Read: l.checkup}, {Read: l.backgroundWork}, {Read: l.bin}})
+	all := attention.Collect(s.tb.Context(), []attention.Source{{Read: l.checkup}, {Read: l.backgroundWork}, {Read: l.bin}})
+	return slices.DeleteFunc(all, func(e attention.Entry) bool { return e.Subject == attention.UnlistedNodes }) // the site has one address
 }
 
 func TestWorkThatKeepsFailingIsListedUntilItSucceeds(t *testing.T) {
