@@ -340,7 +340,7 @@ services:
     profiles: [sim]
     restart: "no"
     hostname: pvesim
-    command: [pvesim, --listen=127.0.0.1:8006, "--nodes=pve1,pve2", --guests=6, --dir=/run/pvesim]
+    command: [pvesim, "--listen=127.0.0.1:8006,127.0.0.2", "--nodes=pve1,pve2", --guests=6, --dir=/run/pvesim]
     networks: [site]
     ports: ["127.0.0.1:7421:7420"] # of writ-sim
     volumes: ["pvesim:/run/pvesim"]
@@ -360,6 +360,7 @@ services:
       WRIT_TOKENS_FILE: tokens.yaml
       WRIT_POLICY_PATH: /etc/writ/policy.yaml
       WRIT_HOST_PROXMOX_URL: https://127.0.0.1:8006
+      WRIT_HOST_PROXMOX_NODES: '{"pve1": "https://127.0.0.1:8006", "pve2": "https://127.0.0.2:8006"}'
       WRIT_HOST_PROXMOX_TOKEN_ID: writ@pve!writ
       WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE: /run/pvesim/pvesim-token-secret
       WRIT_HOST_PROXMOX_USER: writ-launch@pve

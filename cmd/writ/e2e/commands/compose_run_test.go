@@ -287,6 +287,7 @@ func TestWithComposeServices(t *testing.T) {
 	host, stop := s.start("pvesim")
 	defer stop()
 	s.moved["https://127.0.0.1:8006"] = host
+	s.moved["https://127.0.0.2:8006"] = strings.Replace(host, "127.0.0.1", "127.0.0.2", 1)
 
 	t.Run("profile sim", func(t *testing.T) {
 		s := s.within(t)
@@ -305,6 +306,9 @@ func TestWithComposeServices(t *testing.T) {
 			status, _ := s.command("writ-sim", []string{"status"}).Output() // exits with 1 if anything needs attention
 			if !strings.Contains(string(status), "This cluster is simulated.") {
 				t.Errorf("the status doesn't mention the simulator:\n%s", status)
+			}
+			if strings.Contains(string(status), "node") {
+				t.Errorf("the status has a problem with a node:\n%s", status)
 			}
 		})
 		s.serve("writ-sim")

@@ -77,15 +77,15 @@ func readCompose(t *testing.T) (c composeFile, text string) {
 		// Its paths start from its own folder. Loading adds to the maps.
 		must(t, yaml.Load([]byte(strings.NewReplacer("file: ../", "file: ", " ..", " .").Replace(included)), &c))
 	}
-	variable := regexp.MustCompile(`\$\{\w+:-|\}`) // without its default
+	variable := regexp.MustCompile(`\$\{\w+:-([^}]*)\}`) // replaced by its default
 	for name, s := range c.Services {
-		s.Image = variable.ReplaceAllString(s.Image, "")
+		s.Image = variable.ReplaceAllString(s.Image, "$1")
 		c.Services[name] = s
 		for i, arg := range s.Command {
 			s.Command[i] = strings.ReplaceAll(arg, "$$", "$")
 		}
 		for key, value := range s.Environment {
-			s.Environment[key] = variable.ReplaceAllString(value, "")
+			s.Environment[key] = variable.ReplaceAllString(value, "$1")
 		}
 	}
 	return c, text

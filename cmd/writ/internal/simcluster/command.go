@@ -61,7 +61,7 @@ Faults of volumes, selected by volume, such as "*vm-100-disk-0":
   volume-stuck   removing the volume fails, with an optional text
   volume-busy    the volume is in use, so only its snapshots can be removed
   snapshot-held  ZFS holds the snapshot that the member snapshot names`,
-		Example: `  writ pvesim --dir sim --nodes pve1,pve2 --guests 5
+		Example: `  writ pvesim --dir sim --nodes pve1,pve2 --listen-each --guests 5
   curl -s http://127.0.0.1:PORT/sim/guests          # with --http
   curl -s http://127.0.0.1:PORT/sim/faults -d '{"kind":"task-fail","vmid":100}'`,
 		Args: console.NoArgs,
