@@ -56,9 +56,7 @@ func (w *world) loseUsualNode(d *dice) {
 	s.tell(usualNode, "has no corosync")
 	w.amiss[usualNode] = true
 	w.control(usualNode, pvesim.NodeControl{Corosync: state})
-	if state == cluster.CorosyncRemoved {
-		w.changeMembers(d)
-	}
+	w.changeMembers(d)
 	s.after(lasts, func() {
 		w.amiss[usualNode] = false
 		w.control(usualNode, pvesim.NodeControl{Member: new(true)})
