@@ -16,8 +16,9 @@ import (
 
 // setupPages are the parts of the manual that people follow to set writ up: a page, from one heading to another.
 var setupPages = []struct{ page, from, to string }{
-	{"README.md", "## Install it", "## How it is built"},           // TestReadmeCommands runs the walk
-	{"docs/installing.md", "# Installing", "## Several instances"}, // those need a database
+	{"README.md", "## Install it", "## How it is built"}, // TestReadmeCommands runs the walk
+	{"docs/installing.md", "# Installing", "## High availability"},
+	{"docs/high-availability.md", "# High availability", "## Several instances"}, // those need a database
 	{"docs/gateway.md", "## Set it up", "## What a tool sees"},
 	{"docs/requests.md", "## The web page", "## The recycle bin"},
 }

@@ -465,9 +465,9 @@ func TestListOfChangesSaysWhoseItLacks(t *testing.T) {
 	})
 }
 
-// The test follows Add an instance and Retire an instance in docs/installing.md.
+// The test follows Add an instance and Retire an instance in docs/high-availability.md.
 func TestManualsStepsAddAndRetireInstance(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/installing.md")
+	manual, err := os.ReadFile("../../../../docs/high-availability.md")
 	sitetest.NoError(t, err)
 	_, steps, _ := strings.Cut(string(manual), "### Add an instance")
 	steps, _, _ = strings.Cut(steps, "### Retire an instance")
