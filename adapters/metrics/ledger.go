@@ -77,6 +77,7 @@ func (s *store) count(ctx context.Context, typ string, data []byte) {
 		var d outside.Destroyed
 		if op.Unmarshal(data, &d) == nil && !d.Expected {
 			m.bypassed.Inc()
+			m.bypass.note(m.now())
 		}
 		return
 	case op.TypeLaunching, op.TypeTaskRunning, op.TypeFenced, op.TypeFenceReleased:

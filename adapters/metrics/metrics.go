@@ -39,6 +39,7 @@ type Metrics struct {
 	refusals  *prometheus.CounterVec
 	contested prometheus.Counter
 	bypassed  prometheus.Counter
+	bypass    lastEvent
 	appends   *prometheus.HistogramVec
 	newest    newest
 	attempts  *prometheus.HistogramVec
@@ -113,6 +114,9 @@ func New(version string, now func() time.Time) *Metrics {
 	m.bypassed = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "writ_bypassed_total", Help: "ALARM: guests, disks, pools and backups that were destroyed outside writ.",
 	})
+	bypassAge := m.bypass.ageGauge(prometheus.GaugeOpts{
+		Name: "writ_bypassed_age_seconds", Help: "Time since writ_bypassed_total last rose; +Inf if it hasn't.",
+	}, now)
 	m.subscribers = prometheus.NewGauge(prometheus.GaugeOpts{Name: "writ_subscribers", Help: "Subscribers that are following the ledger."})
 
 	build := prometheus.NewGaugeVec(
@@ -121,7 +125,7 @@ func New(version string, now func() time.Time) *Metrics {
 	build.WithLabelValues(version).Set(1)
 
 	m.startAtZero()
-	m.registry.MustRegister(m.contested, m.bypassed, m.subscribers, build,
+	m.registry.MustRegister(m.contested, m.bypassed, bypassAge, m.subscribers, build,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

@@ -121,7 +121,8 @@ func TestRecordedEventsAreCounted(t *testing.T) {
 	})
 	// Prometheus sees no increase in a series that begins at 1.
 	for name := range figures(t, m) {
-		if strings.HasPrefix(name, "writ_") && !strings.HasPrefix(name, "writ_build_info") && atStart[name] != "0" {
+		isNoCounter := strings.HasPrefix(name, "writ_build_info") || strings.HasSuffix(name, "_age_seconds")
+		if strings.HasPrefix(name, "writ_") && !isNoCounter && atStart[name] != "0" {
 			t.Errorf("%s begins at %q, want 0", name, atStart[name])
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
@@ -96,11 +97,12 @@ var (
 		"writ_ops_indeterminate_oldest_seconds",
 		"The longest time that an op with an unknown outcome has spent in its current state.",
 	)
-	descHalted   = desc("writ_launching_halted", "ALARM: 1 if launching is halted until an operator intervenes.")
-	descPosition = desc("writ_ledger_position", "The ledger's newest position. Absent while the ledger doesn't answer.")
-	descFree     = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
-	descTotal    = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
-	descKept     = desc("writ_ledger_disk_kept_bytes",
+	descHalted    = desc("writ_launching_halted", "ALARM: 1 if launching is halted until an operator intervenes.")
+	descOtherCopy = desc("writ_other_copy_suspected", "ALARM: 1 if launching is halted because the host knows attempts that this ledger lacks.")
+	descPosition  = desc("writ_ledger_position", "The ledger's newest position. Absent while the ledger doesn't answer.")
+	descFree      = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
+	descTotal     = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
+	descKept      = desc("writ_ledger_disk_kept_bytes",
 		"Bytes reserved on the ledger's disk for compaction and for recording how ops end. With less free space, no op is claimed.")
 	descUsers = desc("writ_host_user_config_bytes",
 		"Approximate size in bytes of the host's file of users, tokens and permissions. Launching stops at three quarters of the maximum.")
@@ -120,7 +122,7 @@ var (
 // Describe implements [prometheus.Collector].
 func (s *state) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		descInFlight, descOldest, descCorrupt, descQueueLimit, descIndeterminate, descUndecided, descHalted,
+		descInFlight, descOldest, descCorrupt, descQueueLimit, descIndeterminate, descUndecided, descHalted, descOtherCopy,
 		descPosition, descFree, descTotal, descKept, descUsers, descUsersMost, descTokens, descSyncs, descViewPosition,
 		descViewCaughtUp, descViewLag, descBuilding,
 	} {
@@ -136,7 +138,9 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 
 	now := s.m.now()
 	gauge(descQueueLimit, float64(s.QueueLimit))
-	gauge(descHalted, boolean(s.Engine.Suspended() != nil))
+	halt := s.Engine.Suspended()
+	gauge(descHalted, boolean(halt != nil))
+	gauge(descOtherCopy, boolean(host.IsOtherCopy(halt)))
 	s.collectQueue(now, gauge)
 	s.collectUndecided(now, gauge)
 
@@ -276,6 +280,8 @@ type Notices struct {
 	now  func() time.Time
 	sent *prometheus.CounterVec
 	lost *prometheus.CounterVec
+	// lastLost has all recipients from the start.
+	lastLost map[string]*lastEvent
 
 	mu    sync.Mutex // guards since
 	since map[string]time.Time
@@ -284,7 +290,7 @@ type Notices struct {
 // Notices registers the metrics of the recipients, which start at zero. Call it once.
 func (m *Metrics) Notices(recipients []string) *Notices {
 	n := &Notices{
-		now: m.now, since: make(map[string]time.Time),
+		now: m.now, since: make(map[string]time.Time), lastLost: make(map[string]*lastEvent),
 		sent: prometheus.NewCounterVec(
 			prometheus.CounterOpts{Name: "writ_notices_sent_total", Help: "Notices that a recipient accepted."},
 			[]string{"recipient"},
@@ -302,6 +308,13 @@ func (m *Metrics) Notices(recipients []string) *Notices {
 			Help:        "How long a notice has been waiting for an unreachable recipient; 0 if none is waiting.",
 			ConstLabels: prometheus.Labels{"recipient": r},
 		}, func() float64 { return n.waiting(r) }))
+
+		n.lastLost[r] = new(lastEvent)
+		m.registry.MustRegister(n.lastLost[r].ageGauge(prometheus.GaugeOpts{
+			Name:        "writ_notices_given_up_age_seconds",
+			Help:        "Time since writ_notices_given_up_total last rose; +Inf if it hasn't.",
+			ConstLabels: prometheus.Labels{"recipient": r},
+		}, m.now))
 	}
 	return n
 }
@@ -319,7 +332,12 @@ func (n *Notices) waiting(recipient string) float64 {
 func (n *Notices) NoticeSent(recipient string) { n.sent.WithLabelValues(recipient).Inc() }
 
 // NoticeGivenUp implements notice.Observer.
-func (n *Notices) NoticeGivenUp(recipient string) { n.lost.WithLabelValues(recipient).Inc() }
+func (n *Notices) NoticeGivenUp(recipient string) {
+	n.lost.WithLabelValues(recipient).Inc()
+	if last := n.lastLost[recipient]; last != nil {
+		last.note(n.now())
+	}
+}
 
 // NoticeWaits implements notice.Observer.
 func (n *Notices) NoticeWaits(recipient string, since time.Time) {

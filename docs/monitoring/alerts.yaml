@@ -36,7 +36,8 @@ groups:
           description: 'A delayed request took effect, perhaps on the wrong guest. Check the guest and the cluster''s task list now.'
           runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritLateTask.md
       - alert: WritBypassed
-        expr: 'increase(writ_bypassed_total[1h]) > 0'
+        # The increase outlasts a restart. The age needs no earlier sample, so it also catches a bypass that writ finds at its start.
+        expr: 'increase(writ_bypassed_total[1h]) > 0 or writ_bypassed_age_seconds < 3600'
         labels: {severity: page}
         annotations:
           summary: 'Something was destroyed without an order'
@@ -50,7 +51,7 @@ groups:
           description: '{{ $value }} ops have a damaged record. They don''t run, and their targets stay locked.'
           runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritOpUnreadable.md
       - alert: WritOtherCopy
-        expr: 'writ_host_errors_total{kind="other-copy"} > 0'
+        expr: 'writ_other_copy_suspected > 0 or on (instance, job) writ_host_errors_total{kind="other-copy"} > 0'
         labels: {severity: page}
         annotations:
           summary: 'Another copy of the ledger may be acting'
@@ -119,7 +120,7 @@ groups:
           description: '{{ $labels.recipient }} could not be reached for {{ $value | humanizeDuration }}. Notices to people are dropped after a day. Collectors get everything later.'
           runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritNoticesNotDelivered.md
       - alert: WritNoticesGivenUp
-        expr: 'increase(writ_notices_given_up_total[1h]) > 0'
+        expr: 'increase(writ_notices_given_up_total[1h]) > 0 or writ_notices_given_up_age_seconds < 3600'
         labels: {severity: ticket}
         annotations:
           summary: 'Notices are lost'

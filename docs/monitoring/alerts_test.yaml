@@ -83,6 +83,21 @@ tests:
               summary: 'Something was destroyed without an order'
               description: 'A user or program bypassed writ. The log of writ-1 names the user and what was destroyed.'
               runbook_url: 'https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritBypassed.md'
+  - name: WritBypassed before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'writ_bypassed_total{instance="writ-1"}', values: '1x90'}
+      - {series: 'writ_bypassed_age_seconds{instance="writ-1"}', values: '10+60x90'}
+    alert_rule_test:
+      - {eval_time: 61m, alertname: WritBypassed}
+      - eval_time: 1m
+        alertname: WritBypassed
+        exp_alerts:
+          - exp_labels: {instance: writ-1, severity: page}
+            exp_annotations:
+              summary: 'Something was destroyed without an order'
+              description: 'A user or program bypassed writ. The log of writ-1 names the user and what was destroyed.'
+              runbook_url: 'https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritBypassed.md'
   - name: WritOpUnreadable
     interval: 1m
     input_series:
