@@ -32,7 +32,7 @@ type whyFlags struct {
 func newAuditWhyCmd(a *app) *cobra.Command {
 	var f whyFlags
 	cmd := &cobra.Command{
-		Use:   "why ID|GUEST",
+		Use:   "why ID|GUEST|VOLUME",
 		Short: "Explain one operation, or what became of a guest",
 		Long: `Explains one operation from its record: who signed it and when, what the gate knew and which policy
 it applied, what was sent to the host, how the host answered, how it ended and with which
@@ -44,9 +44,12 @@ name or number have one story each. A running service tells the ten newest stori
 newest guest's operations are checked. --verify, --export and --store check the whole ledger.
 The newest 20 refused writs that named the VMID follow the stories.
 
+With the name of a backup or disk, with or without its storage, the answer has the newest operation on
+it, and the story of the guest that it is named after.
+
 The exit code is 10 if something is wrong. With --json, it is 2 if a guest has several operations:
 the member candidates then lists them.`,
-		Args: console.OneArg("the id that lists show, or a guest's name or VMID"),
+		Args: console.OneArg("the id that lists show, a guest's name or VMID, or the name of a backup or disk"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.auditWhy(cmd, &f, args[0]) },
 	}
 	f.register(cmd)
@@ -65,8 +68,10 @@ type whyAnswer struct {
 
 	RefusedWrits audit.RefusedWrits `json:"refused_writs,omitzero"`
 
-	damaged  bool     // a finding concerns the guests
-	nameless []string // see [audit.GuestRecord.NamelessDestroys]
+	isOfVolume bool
+	guest      string   // the VMID in the name of that volume
+	damaged    bool     // a finding concerns the guests
+	nameless   []string // see [audit.GuestRecord.NamelessDestroys]
 }
 
 func (a *app) auditWhy(cmd *cobra.Command, f *whyFlags, given string) error {
@@ -100,7 +105,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 		fmt.Fprintln(w)
 	}
 	if len(s.Guests) > 0 {
-		if err := audit.WriteNewestStories(w, given, s.Guests, s.Count); err != nil {
+		if err := audit.WriteNewestStories(w, cmp.Or(s.guest, given), s.Guests, s.Count); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)
@@ -159,8 +164,8 @@ func (a *app) findStory(cmd *cobra.Command, f *whyFlags, given string) (s whyAns
 		unknown = err
 	}
 
-	switch s, err = a.whyGuest(cmd, f, given); {
-	case err != nil:
+	switch s, err = a.whyGuestOrVolume(cmd, f, given); {
+	case err != nil, s.isOfVolume:
 		return s, err
 	case len(s.Guests) == 0 && len(s.RefusedWrits.Newest) > 0:
 		s.Note = strings.TrimSpace("No guest with this VMID has a story on record. " + s.Note)
