@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"regexp"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -55,6 +56,7 @@ func (o Options) withDefaults() Options {
 type store struct {
 	dir     string
 	options Options
+	damaged atomic.Bool // a read has found a damaged table
 
 	// Close waits for calls, because a closed db must not be called.
 	calls  sync.WaitGroup
@@ -107,7 +109,9 @@ func (s *store) open() error {
 
 	var db *pebble.DB
 	err := unlessHalted(h, func() (err error) {
-		db, err = pebble.Open(in, pebbleOptions(o, h))
+		options := pebbleOptions(o, h)
+		options.AddEventListener(pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) { s.damaged.Store(true) }})
+		db, err = pebble.Open(in, options)
 		return err
 	})
 	switch {
@@ -123,7 +127,12 @@ func (s *store) open() error {
 	}
 
 	// Not %w, to hide pebble's error types.
-	err = fmt.Errorf("open views %s: %v: delete the folder, the views are built again from the ledger", dir, err)
+	if pebble.IsCorruptionError(err) {
+		err = fmt.Errorf("%w: %v", ErrDamaged, err)
+	} else {
+		err = own(err)
+	}
+	err = fmt.Errorf("open views %s: %w: delete the folder, the views are built again from the ledger", dir, err)
 	return errors.Join(err, h.Unlock())
 }
 
@@ -205,6 +214,8 @@ func (s *store) Reopen() error {
 	_ = s.Close()
 	return s.open()
 }
+
+func (s *store) IsDamaged() bool { return s.damaged.Load() }
 
 func (s *store) Halted() <-chan struct{} { return s.newestFS().Halted() }
 

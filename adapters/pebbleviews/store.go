@@ -16,7 +16,9 @@ type storeMethods interface {
 	Close() error
 	Halted() <-chan struct{}
 	HaltReason() error
+	IsDamaged() bool
 	Reopen() error
+	Verify(ctx context.Context) error
 	View(name string) (*View, error)
 }
 
@@ -35,6 +37,12 @@ func (s *Store) HaltReason() error { return s.impl.HaltReason() }
 // After a halt, the newest commits are lost, as in a crash. So every [projections.Runner] must have ended before the call: it would
 // commit its next checkpoint on top of the gap. A halted database also keeps its memory and its open files until the process ends.
 func (s *Store) Reopen() error { return s.impl.Reopen() }
+
+// IsDamaged reports whether any read has found a damaged table since Open.
+func (s *Store) IsDamaged() bool { return s.impl.IsDamaged() }
+
+// Verify reads all tables on the disk, and returns [ErrDamaged] for the first one that is damaged.
+func (s *Store) Verify(ctx context.Context) error { return s.impl.Verify(ctx) }
 
 // View returns the view with a name of 1 to 64 characters: a-z, 0-9 and hyphen.
 func (s *Store) View(name string) (*View, error) { return s.impl.View(name) }

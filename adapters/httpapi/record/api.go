@@ -34,6 +34,8 @@ type Config struct {
 	Origin period.Origin
 	// Rebuild starts rebuilding the named view, and returns immediately; nil disables the route.
 	Rebuild func(view string)
+	// CheckRebuild returns why a rebuild would do harm, and what to do instead; optional.
+	CheckRebuild func(ctx context.Context) error
 	// Views returns the projections; nil disables their route.
 	Views func() []View
 }

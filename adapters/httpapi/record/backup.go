@@ -74,10 +74,18 @@ func (a *api) registerRebuild() {
 		OperationID: "rebuild-view", Path: "/v1/store/rebuild-view", Summary: "Rebuild a view", DefaultStatus: http.StatusAccepted,
 		Description: "Clears the view and builds it from the whole ledger. " +
 			"Until that is done, its lists are incomplete and caught_up is false. GET /v1/projections shows the progress.",
-	}, Rebuild{}, map[int]string{202: "The rebuild has started, or is about to."}, nil, route.ScopeBackup), a.rebuildView)
+	}, Rebuild{}, map[int]string{202: "The rebuild has started, or is about to."}, map[int]string{
+		409: "The views are damaged on disk, which only a stopped service can repair. Nothing was cleared.",
+	}, route.ScopeBackup), a.rebuildView)
 }
 
-func (a *api) rebuildView(_ context.Context, in *rebuildInput) (*rebuildOutput, error) {
+func (a *api) rebuildView(ctx context.Context, in *rebuildInput) (*rebuildOutput, error) {
+	if a.CheckRebuild != nil {
+		if err := a.CheckRebuild(ctx); err != nil {
+			return nil, route.NewProblem(http.StatusConflict, route.Conflict, err.Error())
+		}
+	}
+
 	a.Rebuild(in.Body.View)
 	return &rebuildOutput{Body: Rebuild{View: in.Body.View}}, nil
 }

@@ -188,6 +188,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
 			Views:          s.views.list,
 			Rebuild:        func(view string) { s.View(view).Rebuild() },
+			CheckRebuild:   s.views.checkRebuild,
 			Backup: func(ctx context.Context, name string) (record.BackupMade, error) {
 				made, err := ledger.Backup(ctx, s.Store, c.Store.Backups, name)
 				return made, ExplainReadOnly(err)

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/status"
@@ -38,6 +41,46 @@ func openView(ctx context.Context, store *pebbleviews.Store, name string) (*pebb
 		}
 	}
 	return store.View(first)
+}
+
+// verifiedFor lets one command ask for the rebuild of each view, and read their tables only once.
+const verifiedFor = 10 * time.Second
+
+// checkRebuild refuses a rebuild on damaged tables. It could never end, and the service wouldn't be ready meanwhile.
+func (v *views) checkRebuild(ctx context.Context) error {
+	at := v.verifiedAt.Load()
+	isFresh := at != nil && (clock.System{}).Now().Sub(*at) < verifiedFor
+	if isFresh || v.store == nil { // some tests keep the views in memory
+		return nil
+	}
+
+	// After any other error, such as a halt, the runners keep the request until the store works again.
+	if err := v.store.Verify(ctx); errors.Is(err, pebbleviews.ErrDamaged) {
+		return fmt.Errorf("nothing was rebuilt, because %w. %s", err, attention.RepairViews)
+	}
+	v.verifiedAt.Store(new(clock.System{}.Now()))
+	return nil
+}
+
+// ResetViews is ClearViews for a folder that may be damaged. It then deletes all views. It returns the names of those that the next
+// start rebuilds.
+func ResetViews(ctx context.Context, dir string, names []string) (reset []string, _ error) {
+	if errors.Is(verifyViews(ctx, dir), pebbleviews.ErrDamaged) {
+		return ViewNames, DeleteViews(dir)
+	}
+	return names, ClearViews(ctx, dir, names) // which meets any other error again
+}
+
+func verifyViews(ctx context.Context, dir string) error {
+	if _, err := os.Stat(dir); err != nil { // Open would create it
+		return err
+	}
+
+	store, err := pebbleviews.Open(dir, pebbleviews.Options{})
+	if err != nil {
+		return err
+	}
+	return errors.Join(store.Verify(ctx), store.Close(), files.GiveToOwnerOf(dir, "."))
 }
 
 // ClearViews clears views, so that the next start rebuilds them. After an error some may be

@@ -38,7 +38,10 @@ the running service, which takes the scope backup. While the service is stopped,
 --config: the next start rebuilds the views, and launches nothing until
 ` + strings.Join(service.ViewsNeededToStart, " and ") + ` are complete. Without a VIEW all are rebuilt:
 ` + strings.Join(service.ViewNames, ", ") + `.
-writ projections says what each one holds.`,
+writ projections says what each one holds.
+
+If the disk has damaged the views, a running service refuses, because a rebuild can't
+replace their files. Stop it, and use --config, which then deletes all views.`,
 		ValidArgs: service.ViewNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
@@ -61,7 +64,7 @@ writ projections says what each one holds.`,
 			if err != nil {
 				return err
 			}
-			if err := service.ClearViews(cmd.Context(), c.Store.Views, args); err != nil {
+			if args, err = service.ResetViews(cmd.Context(), c.Store.Views, args); err != nil {
 				return err
 			}
 			return a.Show(rebuildViewsResult{args}, func(w io.Writer) {
