@@ -80,6 +80,9 @@ func (h *Host) TasksAfter(ctx context.Context, node string, after *outside.Mark)
 		if matters {
 			t.List = append(t.List, task)
 		}
+		if own, mayHaveActed := taskOfAttempt(row); mayHaveActed {
+			t.OfAttempts = append(t.OfAttempts, own)
+		}
 	}
 	return t, nil
 }
@@ -120,6 +123,37 @@ var cephPools = map[string]op.PoolKind{"cephdestroypool": "Ceph", "cephdestroyfs
 // movers are the types of tasks that move guests, perhaps to another cluster.
 var movers = map[string]op.GuestType{"qmigrate": op.QEMU, "vzmigrate": op.LXC}
 
+func taskOf(row inventory.TaskRow, u api.UPID) outside.Task {
+	t := outside.Task{UPID: row.UPID, User: u.User, Target: op.Target{Node: u.Node}, Began: u.StartTime(), Ended: markOf(row).Ended}
+	if row.Status != "OK" && !strings.HasPrefix(row.Status, "WARNINGS: ") {
+		t.Failed = api.Clip(row.Status)
+	}
+	return t
+}
+
+// taskOfAttempt returns a task that belongs into [outside.Tasks.OfAttempts].
+func taskOfAttempt(row inventory.TaskRow) (t outside.Task, mayHaveActed bool) {
+	u, err := api.ParseUPID(row.UPID)
+	if err != nil || op.TokenPrefixIn(u.User) == "" {
+		return t, false
+	}
+
+	t = taskOf(row, u)
+	return t, t.Failed == "" || !wasStopped(u.Type, row.Status)
+}
+
+// wasStopped reports whether a task's error proves that it has changed nothing, as when it meets a fence.
+func wasStopped(taskType, status string) bool {
+	for _, d := range class.All() {
+		for kind, r := range d.Requests {
+			if r.Task == taskType && (destroyer{op.Class(d.Name), kind}).changedNothing(status) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // destroyedBy returns what a task has destroyed or moved. False means nothing that matters.
 func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outside.Task, matters bool, err error) {
 	u, err := api.ParseUPID(row.UPID)
@@ -127,11 +161,7 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 		return t, false, nil //nolint:nilerr // a line of the list that was cut off
 	}
 
-	t = outside.Task{UPID: row.UPID, User: u.User, Target: op.Target{Node: u.Node}, Began: u.StartTime(), Ended: markOf(row).Ended}
-	if row.Status != "OK" && !strings.HasPrefix(row.Status, "WARNINGS: ") {
-		t.Failed = api.Clip(row.Status)
-	}
-
+	t = taskOf(row, u)
 	guest := func(typ op.GuestType) (outside.Task, bool, error) {
 		vmid, err := strconv.Atoi(u.ID)
 		t.Target.Guest = &op.Guest{Type: typ, VMID: vmid}

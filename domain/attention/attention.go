@@ -25,6 +25,7 @@ const (
 	Outcome     Kind = "outcome"     // of an op is unknown
 	Damaged     Kind = "damaged"     // an op has failed half-way
 	Bypassed    Kind = "bypassed"    // something was destroyed without an op
+	LateCall    Kind = "late-call"   // reached the host after its op had ended
 	Certificate Kind = "certificate" // of the service or a node expires
 	Approvers   Kind = "approvers"   // can't approve
 	Policy      Kind = "policy"      // its file isn't in force
@@ -52,7 +53,7 @@ const (
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
 	return []Kind{
-		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, Damaged, Bypassed, Certificate, Approvers, Policy, Notices,
+		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, LateCall, Damaged, Bypassed, Certificate, Approvers, Policy, Notices,
 		Background, OtherInstance, Frozen, Tool, Token, KeyEnds, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds,
 		Rehearsal, Standby,
 	}

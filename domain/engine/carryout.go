@@ -123,7 +123,7 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		return e.recovery.liftFence(ctx, l.recovery, c)
 
 	case job.RecordContested:
-		return job.RefusalRecorded{Err: e.recordContested(c.Contested)}
+		return job.RefusalRecorded{Err: e.RecordContested(c.Contested)}
 	}
 	panic("engine: internal error: unknown command")
 }

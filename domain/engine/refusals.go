@@ -116,7 +116,8 @@ func (e *Engine) recordRefusal(r op.Refused) error {
 	return err
 }
 
-func (e *Engine) recordContested(c op.Contested) error {
+// RecordContested records a task that the host has started for an attempt that had ended, and raises an alarm.
+func (e *Engine) RecordContested(c op.Contested) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
 	defer cancel()
 

@@ -154,6 +154,21 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 	return n
 }
 
+// OfLateCall returns the notice of a call that has reached the host after its op had ended. Its id names the task, which may be on
+// record twice.
+func OfLateCall(c outside.LateCall) *Notice {
+	n := &Notice{
+		ID: fmt.Sprintf("late-%.32s", op.DigestOf([]byte(c.UPID)).String()), Kind: Alarm, At: c.At, Title: Plain(c.String()),
+		Text: fmt.Sprintf("The call was writ's own. Check the target in Proxmox VE, and the log of the task %s\n"+
+			"For the operation, run: writ ops show %.8s", c.UPID, c.NonceShort),
+		Details: map[string]string{"op": c.OpID, "task": c.UPID},
+	}
+	if c.Nonce != "" {
+		n.view = "op/" + string(c.Nonce)
+	}
+	return n
+}
+
 // OfUnresolved returns the notice that people have to settle an op. d is its document, if that can be read.
 func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, since time.Time, resolvers []string) Notice {
 	title := "The outcome of an operation is unknown"

@@ -52,3 +52,6 @@ type Contested struct {
 	UPID       string    `json:"upid"`
 	State      string    `json:"state"` // of the op on record
 }
+
+// LateCallText is what readers say that the call behind a [Contested] has done. The event doesn't show how the task ended.
+const LateCallText = "reached the host after that operation had ended, and may have taken effect"

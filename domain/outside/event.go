@@ -100,10 +100,16 @@ func (e *Destroyed) Outcome() change.Outcome {
 func (e *Destroyed) Matches(q *change.Query) bool {
 	c := change.Change{At: e.At, Outcome: e.Outcome(), Result: change.Result{Task: e.UPID}}
 	c.User, c.Token, _ = strings.Cut(e.User, "!")
-	c.Name, c.Path = e.String(), "/nodes/"+e.Target.Node+"/"+e.Target.Volume
-	if g := e.Target.Guest; g != nil {
-		c.Path = fmt.Sprintf("/nodes/%s/%s/%d", e.Target.Node, g.Type, g.VMID)
-	} else if q.VMID != 0 && e.Target.Owner() == q.VMID { // a disk or backup counts as its guest's, as in the guest's story
+	c.Name = e.String()
+	return matches(q, e.Target, c)
+}
+
+// matches reports whether a query selects a change of a target.
+func matches(q *change.Query, t op.Target, c change.Change) bool {
+	c.Path = "/nodes/" + t.Node + "/" + t.Volume
+	if g := t.Guest; g != nil {
+		c.Path = fmt.Sprintf("/nodes/%s/%s/%d", t.Node, g.Type, g.VMID)
+	} else if q.VMID != 0 && t.Owner() == q.VMID { // a disk or backup counts as its guest's, as in the guest's story
 		anyGuest := *q
 		anyGuest.VMID = 0
 		return anyGuest.Matches(&c)

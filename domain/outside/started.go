@@ -20,8 +20,16 @@ func (t Task) StartedBy(events []op.Event) bool {
 			}
 			open = open && (t.UPID == "" || e.UPID == "")
 		case *op.Failed:
-			open = open && e.Effect != op.EffectNone
+			open = open && e.Effect != op.EffectNone && !t.followsSettlement(e.Header, e.Resolution)
+		case *op.Succeeded:
+			open = open && !t.followsSettlement(e.Header, e.Resolution)
 		}
 	}
 	return open
+}
+
+// followsSettlement reports whether the task began after people had settled an op. With a token that all ops share, such an op would
+// otherwise explain every later task on its target.
+func (t Task) followsSettlement(end op.Header, by *op.Resolved) bool {
+	return by != nil && t.UPID != "" && t.Began.After(end.At.Add(clocksApart))
 }

@@ -25,9 +25,12 @@ func TestStartedBy(t *testing.T) {
 		"its first attempt's": {
 			task, []op.Event{launching, running("UPID:1"), failed(op.EffectNone), launching, running("UPID:2")}, true,
 		},
-		"another task":                   {task, []op.Event{launching, running("UPID:2")}, false},
-		"a lost reply":                   {task, []op.Event{launching}, true},
-		"a lost reply, effect unknown":   {task, []op.Event{launching, failed(op.EffectUnknown)}, true},
+		"another task":                 {task, []op.Event{launching, running("UPID:2")}, false},
+		"a lost reply":                 {task, []op.Event{launching}, true},
+		"a lost reply, effect unknown": {task, []op.Event{launching, failed(op.EffectUnknown)}, true},
+		"after a settlement": {
+			task, []op.Event{earlier, &op.Failed{Header: earlier.Header, Effect: op.EffectUnknown, Resolution: &op.Resolved{}}}, false,
+		},
 		"a refused request":              {task, []op.Event{launching, failed(op.EffectNone)}, false},
 		"another credential":             {task, []op.Event{&op.Launching{Credential: "root@pam"}}, false},
 		"nothing sent":                   {task, []op.Event{&op.Started{}}, false},

@@ -1,4 +1,5 @@
-// Package outside notices guests, disks and backups that were destroyed without an op.
+// Package outside notices guests, disks and backups that were destroyed without an op, and calls that reach the host after their op
+// has ended.
 //
 // The host's task lists show them, but forget tasks after some hundred others. So the leader reads them often, and records
 // how far it has read. The next one continues there. What a list has forgotten by then is recorded as a gap.
@@ -56,6 +57,10 @@ type Tasks struct {
 	// none.
 	Forgot bool
 	From   time.Time
+
+	// OfAttempts are the tasks of any type that ran under an attempt's token, unless their error proves that they changed nothing.
+	// They have no target.
+	OfAttempts []Task
 }
 
 // A Task destroyed something, or moved a guest.
@@ -89,6 +94,9 @@ type Config struct {
 	// Lost reports whether a task that Ordered has accepted belongs to an attempt that the ledger has lost in a restore. Such a task is
 	// recorded without an alarm. Optional.
 	Lost func(ctx context.Context, t Task) (bool, error)
+	// CheckAttempt records a task of [Tasks.OfAttempts] if it contradicts the record: see [Task.Contradicts]. It may get a task more
+	// than once. Optional.
+	CheckAttempt func(ctx context.Context, t Task) error
 	// Expected are users and API tokens whose destroys raise no alarm.
 	Expected []string
 	Log      *slog.Logger
@@ -227,6 +235,10 @@ type newTasks struct {
 // checkTasks reports what new tasks destroyed. It judges those of all nodes in the order of their ends: a guest can leave one
 // node before a backup is restored under its VMID on another.
 func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
+	if err := w.checkAttempts(ctx, read); err != nil {
+		return err
+	}
+
 	var all []Task
 	for _, r := range read {
 		all = append(all, r.List...)
@@ -257,6 +269,22 @@ func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
 		isNewNode := r.after == nil
 		if isNewNode || r.Forgot || w.tasks[r.node] >= recordAfter {
 			w.needsSave = true
+		}
+	}
+	return nil
+}
+
+// checkAttempts compares writ's own tasks with the record. After an error no mark advances, so the next poll repeats that.
+func (w *Watcher) checkAttempts(ctx context.Context, read []newTasks) error {
+	if w.cfg.CheckAttempt == nil {
+		return nil
+	}
+
+	for _, r := range read {
+		for _, t := range r.OfAttempts {
+			if err := w.cfg.CheckAttempt(ctx, t); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -110,6 +111,9 @@ func (w *world) TasksAfter(_ context.Context, node string, after *outside.Mark) 
 		t.Read++
 		if !task.Target.Equal(op.Target{}) {
 			t.List = append(t.List, task)
+		}
+		if strings.Contains(task.User, "!w-") {
+			t.OfAttempts = append(t.OfAttempts, task)
 		}
 	}
 	return t, nil
@@ -526,4 +530,29 @@ func TestListReadsTheWholeStream(t *testing.T) {
 	if want != 97 {
 		t.Errorf("the list ends before %d", want)
 	}
+}
+
+func TestTaskOfAttemptIsCheckedAgainAfterAnError(t *testing.T) {
+	in(t, func(w *world) {
+		var checked []string
+		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Minute)
+		defer cancel()
+		w.after(time.Minute, func() { w.ends("pve1", outside.Task{User: "writ@pve!w-1"}) })
+
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		outside.New(outside.Config{
+			Store: w.store, Clock: w, Host: w, Log: slog.New(slog.DiscardHandler), Identity: journal.Identity{Site: gate.Site{Agent: "lab"}},
+			CheckAttempt: func(_ context.Context, task outside.Task) error {
+				if checked = append(checked, task.UPID); len(checked) == 1 {
+					return errors.New("the ledger is away")
+				}
+				return nil
+			},
+		}).Run(ctx)
+
+		if want := []string{"UPID:pve1:1", "UPID:pve1:1"}; !slices.Equal(checked, want) {
+			w.t.Errorf("got %q, want %q", checked, want)
+		}
+	})
 }

@@ -75,6 +75,8 @@ type Config struct {
 	Ended func(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
 	// Rollbacks correct the answers about orders that may have run after a backup. Optional.
 	Rollbacks Rollbacks
+	// LateCalls returns the contested tasks of each order, oldest first. They only correct its status. Optional.
+	LateCalls func(ctx context.Context) map[op.Nonce][]op.Contested
 
 	// Saying no. These let a decline or keep reach every order that it is meant for, and outlast a restore.
 

@@ -73,6 +73,10 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 		in.Advice = adviser.Advise(&in.Op)
 	}
 
+	if len(in.Op.Launches) > 0 {
+		in.LateCalls = d.lateCalls(ctx)[in.Op.Nonce]
+	}
+
 	in.Halt = d.halt()
 	if in.Frozen && d.cfg.FrozenAt != nil {
 		in.FrozenAt, _ = d.cfg.FrozenAt(ctx) // the wait then counts from the order's approval

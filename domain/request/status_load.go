@@ -37,7 +37,8 @@ type Streams struct {
 	AwaitsShutdown bool
 	Clone          Hold // a linked clone that won't be gone by its template's day
 
-	Rollbacks Rollbacks // of the whole ledger
+	Rollbacks Rollbacks      // of the whole ledger
+	LateCalls []op.Contested // oldest first
 
 	// The leader finds out the rest. A standby only knows the obstacles that the leader has recorded.
 	Undecided bool        // recovery can't prove what became of the op

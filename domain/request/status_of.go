@@ -53,6 +53,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	}
 
 	in.addRollbacks(&s)
+	in.addLateCalls(&s)
 	return s
 }
 

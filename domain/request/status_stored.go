@@ -39,9 +39,9 @@ func (d *Desk) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
 	}
 
 	all := d.cfg.Ended(ctx, orders)
-	now := d.cfg.Clock.Now()
+	now, late := d.cfg.Clock.Now(), d.lateCalls(ctx)
 	for n, ended := range all {
-		if d.cfg.Rollbacks.mayChange(ended) {
+		if d.cfg.Rollbacks.mayChange(ended) || len(late[n]) > 0 {
 			delete(all, n) // its readers fold the streams instead
 			continue
 		}

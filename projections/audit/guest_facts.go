@@ -40,6 +40,9 @@ type GuestFact struct {
 	Effect   op.Effect    `json:"effect,omitzero"`
 	Differs  []string     `json:"differs,omitzero"` // the identifying values that weren't as people had signed them
 
+	// Attempt is the id of a contested attempt, or of one whose end a late call can contradict. It leads to the order of a contested task.
+	Attempt string `json:"attempt,omitzero"`
+
 	NotBefore time.Time `json:"not_before,omitzero"` // of a document
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 
@@ -54,7 +57,7 @@ type GuestFact struct {
 func GuestStreams() eventstore.Filter {
 	return eventstore.Filter{StreamPrefixes: []string{
 		op.StreamPrefix, op.LateNoPrefix, request.StreamPrefix, bin.StreamPrefix, client.StreamPrefix, outside.Stream, op.LedgerStream,
-		seal.Stream,
+		seal.Stream, gatePrefix,
 	}}
 }
 
@@ -79,6 +82,10 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 		var no op.LateNo
 		found = op.Unmarshal(e.Data, &no) == nil
 		f = GuestFact{At: no.At, VMID: no.Target.Owner(), Order: no.Nonce, By: no.By, Text: no.Reason}
+	case e.Type == op.TypeContested:
+		var c op.Contested
+		found = op.Unmarshal(e.Data, &c) == nil
+		f = GuestFact{At: c.At, Attempt: c.OpID, Text: c.UPID}
 	case e.Type == client.TypeMadeGuest:
 		var made client.MadeGuest
 		found = op.Unmarshal(e.Data, &made) == nil
@@ -127,8 +134,11 @@ func (f *GuestFact) readOp(ev op.Event) bool {
 		return h.Target.Guest != nil && e.Observed.Found
 	case *op.Succeeded:
 		f.Text, f.Signers = strings.Join(e.Residue, ", "), settlers(e.Resolution)
+		if e.Resolution != nil {
+			f.Attempt = h.OpID
+		}
 	case *op.Failed:
-		f.Text, f.Effect, f.Signers = e.Cause(), e.Effect, settlers(e.Resolution)
+		f.Text, f.Effect, f.Signers, f.Attempt = e.Cause(), e.Effect, settlers(e.Resolution), h.OpID
 		if e.Kind == op.KindPrecondition && e.Evidence != nil {
 			obstacles := op.DecodeObstacles(e.Evidence.Reasons)
 			f.Differs = slices.DeleteFunc([]string{"uid", "rtime", "smbios_uuid", "writ_id"}, func(member string) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -70,8 +71,16 @@ func (t *storyBuilder) storyOfObserved(f *GuestFact, id op.Identity) *GuestStory
 	if len(edits) > 0 && isRenamed && match == op.MatchPerhapsSame && s.match(id, false) != op.MatchSame {
 		match = op.MatchPerhapsOther // no recorded edit explains the new name
 	}
+	mayBeRenamed := match == op.MatchOther && s.match(id, true) != op.MatchOther && t.hasLostChanges(s, f.At)
+
+	if s.mayBeRenamed && s.Fate == FateUnknown && (match != op.MatchOther || mayBeRenamed) {
+		s.become(FateExists, "")
+		s.mayBeRenamed = false
+	}
 
 	switch {
+	case mayBeRenamed && !s.IsGone():
+		s.doubt("Another guest seemed to have its number at %s. %s", toSecond(f.At), sameAfterRestore)
 	case s.Fate == FateMissing && match == op.MatchSame:
 		s.Fate, s.fateText, s.GoneAt = FateExists, "", time.Time{}
 		s.doubt("It was there again at %s. The record can't tell whether it was restored", toSecond(f.At))
@@ -157,6 +166,9 @@ func (s *GuestStory) updateIdentity(f *GuestFact, id op.Identity) *GuestStory {
 		known.MACs = id.MACs
 	}
 	s.lastSeen = f.At
+	if f.Type != bin.TypeKeepCarried && f.Outside == nil { // those only repeat what was known
+		s.readAt = f.At
+	}
 	s.recordName(id.Name, f.At)
 	return s
 }

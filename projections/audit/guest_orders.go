@@ -93,8 +93,12 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 			when = " after that order had ended"
 		}
 		s.add(f, "late-no", f.By, because(actor(f.By)+" said no to "+o.what()+when, f.Text))
+	case op.TypeContested:
+		o.calledLate(f)
 	case request.TypeExpired:
 		s.add(f, "expired", "", "The request "+o.what()+" expired")
+	case bin.TypeVanished:
+		t.vanished(s, f)
 	default:
 		s.followWait(f)
 	}
@@ -257,6 +261,15 @@ func (o *guestOrder) unclear(f *GuestFact, how string) {
 	}
 }
 
+// calledLate adds a call that reached the host after its attempt had ended. The call was writ's own, so the entry names no person.
+func (o *guestOrder) calledLate(f *GuestFact) {
+	words := "delayed call for " + o.what() + " " + op.LateCallText
+	o.guest.add(f, "unknown", "", "A "+words+". Its task is "+f.Text)
+	if launch.TakesGuest(*o.first.Intent) {
+		o.guest.become(FateUnknown, "may have been destroyed: a "+words)
+	}
+}
+
 func (s *GuestStory) followWait(f *GuestFact) {
 	switch f.Type {
 	case bin.TypeBegan:
@@ -281,8 +294,6 @@ func (s *GuestStory) followWait(f *GuestFact) {
 		if s.Fate == FateWaiting { // it has waited for an op other than its destroy
 			s.become(FateExists, "")
 		}
-	case bin.TypeVanished:
-		s.markMissing(f, "writ no longer found it at "+toSecond(f.At))
 	}
 }
 

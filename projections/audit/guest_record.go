@@ -33,6 +33,7 @@ type GuestRecord struct {
 	changes  map[int][]change.Change
 	vmids    map[op.Nonce]int
 	calls    map[op.Nonce]GuestFact // see CallOf
+	attempts map[string]op.Nonce    // see GuestFact.Attempt
 	restores request.Rollbacks
 	sealedAt time.Time
 }
@@ -51,7 +52,7 @@ type GuestQuery struct {
 func NewGuestRecord(guest string) *GuestRecord {
 	r := &GuestRecord{
 		guest: strings.TrimSpace(guest), facts: map[int][]*GuestFact{}, changes: map[int][]change.Change{}, vmids: map[op.Nonce]int{},
-		calls: map[op.Nonce]GuestFact{},
+		calls: map[op.Nonce]GuestFact{}, attempts: map[string]op.Nonce{},
 	}
 	r.only, _ = strconv.Atoi(r.guest)
 	return r
@@ -101,6 +102,7 @@ func (r *GuestRecord) wants(vmid int) bool { return vmid != 0 && (r.only == 0 ||
 
 // Add adds a fact. The facts of one VMID must come in the ledger's order.
 func (r *GuestRecord) Add(f GuestFact) {
+	f.Order = cmp.Or(f.Order, r.attempts[f.Attempt])
 	f.VMID = cmp.Or(f.VMID, r.vmids[f.Order])
 	if f.IsAboutAll() {
 		accepted := op.RollbackAccepted{At: f.At, Attempts: f.Attempts}
@@ -109,6 +111,9 @@ func (r *GuestRecord) Add(f GuestFact) {
 		r.facts[f.VMID] = append(r.facts[f.VMID], &f)
 		if f.Intent != nil {
 			r.vmids[f.Order] = f.VMID
+		}
+		if f.Attempt != "" {
+			r.attempts[f.Attempt] = f.Order
 		}
 	}
 }

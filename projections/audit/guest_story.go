@@ -49,6 +49,8 @@ type GuestStory struct {
 	id                  op.Identity
 	keptAs              []op.Identity // the identities that clients gave the guest after people had kept it
 	firstSeen, lastSeen time.Time
+	readAt              time.Time // when writ last read its identity from the host
+	mayBeRenamed        bool      // see storyBuilder.vanished
 	inBinSince          time.Time
 	createdBy           string // the host's task
 	fateText            string // the headline, without the guest's name
@@ -73,12 +75,15 @@ type storyBuilder struct {
 	orders   map[op.Nonce]*guestOrder
 	launched map[op.Nonce]*op.Identity // what each order's first launch found
 	changes  []change.Change           // by time
+	restores request.Rollbacks
 }
 
 // tellStories tells the story of each guest that has had a VMID. Every reader's history of a guest comes from here.
 func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores request.Rollbacks) []*GuestStory {
 	slices.SortStableFunc(changes, func(a, b change.Change) int { return a.At.Compare(b.At) })
-	t := &storyBuilder{vmid: vmid, orders: map[op.Nonce]*guestOrder{}, launched: map[op.Nonce]*op.Identity{}, changes: changes}
+	t := &storyBuilder{
+		vmid: vmid, orders: map[op.Nonce]*guestOrder{}, launched: map[op.Nonce]*op.Identity{}, changes: changes, restores: restores,
+	}
 	for _, f := range slices.Backward(facts) {
 		if f.Type == op.TypeLaunching {
 			t.launched[f.Order] = f.Identity
@@ -246,7 +251,7 @@ func (s *GuestStory) markMissing(f *GuestFact, sign string) {
 		return
 	}
 	words := "is gone, and the record doesn't show who destroyed or moved it: " + sign
-	if s.Fate == FateUnknown {
+	if s.Fate == FateUnknown && !s.mayBeRenamed {
 		words = s.fateText + ". It is gone: " + sign
 	}
 	s.add(&GuestFact{At: f.At, Position: f.Position}, "missing", "", "It was missing: "+sign)

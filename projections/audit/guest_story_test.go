@@ -35,6 +35,8 @@ func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
 		}
 	}
 	carried := audit.GuestFact{Type: bin.TypeKeepCarried, Identity: &op.Identity{SMBIOSUUID: "2"}}
+	restored := audit.GuestFact{Type: op.TypeRollbackAccepted}
+	noEffect := audit.GuestFact{Type: op.TypeFailed, Order: db.Order, Effect: op.EffectNone, Attempt: "first"}
 	staleFile := seen(op.TypeStarted, "db", "1")
 	staleFile.Name = "pay"
 	for name, c := range map[string]struct {
@@ -56,6 +58,11 @@ func TestStoriesFollowTheIdentityOfGuests(t *testing.T) {
 		"unknown before the next":    {facts{asked("pay", "2"), lost("task", -1)}, "[db] destroyed-outside [pay] exists"},
 		"missing, and back":          {facts{db, lost("", 0), asked("pay", "1")}, "[db pay] exists?"},
 		"a file for an earlier one":  {facts{asked("pay", "2"), staleFile}, "[db] missing [pay] exists"},
+		"vanished after a restore":   {facts{db, restored, then(bin.TypeVanished)}, "[db] unknown?"},
+		"seen since that restore":    {facts{db, restored, asked("pay", "1"), then(bin.TypeVanished)}, "[db pay] missing?"},
+		"changed in the lost time":   {facts{db, restored, then(bin.TypeVanished), asked("pay", "2")}, "[db pay] exists??"},
+		"called late":                {facts{db, launched, noEffect, {Type: op.TypeContested, Attempt: "first"}}, "[db] unknown"},
+		"another op called late":     {facts{db, launched, noEffect, {Type: op.TypeContested, Attempt: "other"}}, "[db] exists"},
 		"an older ledger":            {facts{db, {Type: op.TypeRollbackAccepted}}, "[db] unknown?"},
 	} {
 		record := audit.NewGuestRecord("105")

@@ -144,3 +144,27 @@ func (s *GuestStory) destroyedByLostAttempt(f *GuestFact) {
 		s.endByTask(f, FateDestroyed, "was destroyed "+by)
 	}
 }
+
+const sameAfterRestore = "That may be the same guest, with a name and identity from the time that the restored ledger has lost"
+
+// hasLostChanges reports whether the ledger was restored between the last time that writ read a guest, and a later time.
+func (t *storyBuilder) hasLostChanges(s *GuestStory, until time.Time) bool {
+	return slices.ContainsFunc(t.restores, func(r request.Rollback) bool {
+		return !s.readAt.IsZero() && s.readAt.Before(r.At) && !until.Before(r.At)
+	})
+}
+
+// vanished adds that writ no longer found a waiting guest. The event doesn't show whether the VMID was free, or had a guest with another
+// identity. After a restore, the second case proves nothing.
+func (t *storyBuilder) vanished(s *GuestStory, f *GuestFact) {
+	sign := "writ no longer found it at " + toSecond(f.At)
+	if s.IsGone() || s.Fate == FateUnknown || !t.hasLostChanges(s, f.At) {
+		s.markMissing(f, sign)
+		return
+	}
+
+	doubt := sign + ", but another guest may have its number. " + sameAfterRestore
+	s.add(&GuestFact{At: f.At, Position: f.Position}, "unknown", "", doubt)
+	s.become(FateUnknown, "may be gone: "+doubt)
+	s.inBinSince, s.mayBeRenamed = time.Time{}, true
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections/status"
 )
 
 // Requests reads requests as they are now. A [request.Desk] implements it.
@@ -23,6 +24,7 @@ type Ledger struct {
 	Requests       Requests
 	StandingOrders *standing.Book
 	StandingDesk   *standing.Desk // nil: notices don't name the tools that a keep stops
+	Ops            *status.Ops    // nil: the notice of a late call doesn't name its target
 }
 
 // reader may read all requests.

@@ -20,7 +20,7 @@ import (
 
 // NoticeStreams selects the streams whose events can cause a notice.
 func NoticeStreams() eventstore.Filter {
-	streams := []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream, hostversion.Stream}
+	streams := []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream, hostversion.Stream, op.GateStream("")}
 	return eventstore.Filter{StreamPrefixes: append(streams, announcedStreams...)}
 }
 
@@ -40,6 +40,10 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 			return notice.AfterFailure(notice.OfOp(event, doc), failure, f.failureBefore(ctx, e)), nil
 		}
 		return notice.UnderUndo(notice.OfOp(event, doc), undoOf(ctx, f.StandingOrders, doc.StandingOrder)), nil
+	}
+
+	if e.Type == op.TypeContested {
+		return f.noticeOfLateCall(ctx, e), nil
 	}
 
 	if e.Type == hostversion.TypeSeen {
@@ -79,6 +83,22 @@ func (f Ledger) NoticeOf(ctx context.Context, e eventstore.Recorded) (*notice.No
 		return f.noticeOfRequest(ctx, n, notice.OfExpiry)
 	}
 	return nil, nil //nolint:nilnil // no notification
+}
+
+// noticeOfLateCall names the call's target if the view can be read. The alarm matters more than that name.
+func (f Ledger) noticeOfLateCall(ctx context.Context, e eventstore.Recorded) *notice.Notice {
+	var call outside.LateCall
+	if op.Unmarshal(e.Data, &call.Contested) != nil {
+		return nil // audits report unreadable events
+	}
+
+	if f.Ops != nil {
+		known, _ := f.Ops.LateCalls(ctx)
+		if i := slices.IndexFunc(known, func(c outside.LateCall) bool { return c.UPID == call.UPID }); i >= 0 {
+			call = known[i]
+		}
+	}
+	return notice.OfLateCall(call)
 }
 
 // failureBefore returns the failure of an op's previous attempt. It is nil if that can't be read, so that people are notified in doubt.

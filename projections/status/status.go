@@ -126,7 +126,9 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 18
+const format = 19
+
+var gateStreams = op.GateStream("")
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -136,7 +138,7 @@ func (View) Format() int { return format }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream, client.StreamPrefix}
+	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream, client.StreamPrefix, gateStreams}
 	return eventstore.Filter{StreamPrefixes: append(projections.OpStreams().StreamPrefixes, others...)}
 }
 
@@ -160,7 +162,14 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		noteCall(view, e.Recorded)
 		return nil
 	}
+	if strings.HasPrefix(string(e.Stream), gateStreams) {
+		return recordLateCall(ctx, view, e.Recorded)
+	}
+	return followOp(ctx, view, e)
+}
 
+// followOp applies an event of an op's own stream.
+func followOp(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	nonceKey := byNonce + projections.Key(e.Stream)
 	at, known, err := view.Get(ctx, nonceKey)
 	if err != nil {

@@ -53,7 +53,7 @@ type ActivityItem struct {
 	Change *ChangeItem `json:"change,omitempty" doc:"A change that passed the gateway, or an attempt that was refused there."`
 	Gap    *ChangeGap  `json:"gap,omitempty" doc:"Changes that passed the gateway without being recorded."`
 	// Outside needs no gateway.
-	Outside *Destroyed `json:"destroyed_outside,omitempty" doc:"Something that was destroyed outside writ."`
+	Outside *Destroyed `json:"destroyed_outside,omitempty" doc:"Something that was destroyed outside writ, or a late call."`
 
 	Decision *Decision `json:"decision,omitempty" doc:"What people decided. Only listed on request."`
 }
@@ -147,7 +147,10 @@ func (p *activityPart) newest() time.Time {
 }
 
 // beginning is the cursor for the first page of all lists.
-const beginning = "0_0_0_0_0"
+const beginning = "0_0_0_0_0_0"
+
+// fewestLists is the number of lists in the oldest cursors that still work.
+const fewestLists = 4
 
 var errActivityCursor = errors.New("the cursor doesn't belong to this list: start again with the first page")
 
@@ -162,13 +165,13 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	prefix := a.LedgerText() + ":activity-"
 	out := &activityOutput{Body: Activity{RecordsChanges: a.RecordsChanges}}
 	lists := []func(context.Context, status.Query, string) (activityPart, error){
-		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions, a.activeStandingOrders,
+		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions, a.activeStandingOrders, a.activeLateCalls,
 	}
 	parts := make([]activityPart, len(lists))
 
 	text, ours := strings.CutPrefix(cmp.Or(in.Cursor, prefix+beginning), prefix)
 	from := strings.Split(text, "_")
-	if len(from) == len(lists)-1 { // from a version without the last list
+	for len(from) >= fewestLists && len(from) < len(lists) { // from a version without the last lists
 		from = append(from, "")
 	}
 	if !ours || len(from) != len(lists) {
@@ -184,7 +187,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
 	noDecisions := onlyOps || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0
 	noChanges := onlyOps || q.Signer != ""
-	excluded := []bool{in.Kind == "change", noChanges, noChanges, noDecisions, noDecisions} // in the order of lists
+	excluded := []bool{in.Kind == "change", noChanges, noChanges, noDecisions, noDecisions, noChanges} // in the order of lists
 
 	for i, list := range lists {
 		if from[i] == "" || excluded[i] {

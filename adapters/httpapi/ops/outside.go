@@ -1,9 +1,15 @@
 package ops
 
 import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/projections/status"
 )
 
 // Destroyed is something that was destroyed outside writ.
@@ -20,6 +26,7 @@ type Destroyed struct {
 	Failed   string    `json:"failed,omitempty" doc:"The task's exit status, if the task failed. The target may then be partly gone."`
 
 	LostAttempt bool `json:"lost_attempt,omitzero" doc:"writ itself started the task, after the backup from which its ledger was restored. This is no bypass."`
+	LateCall    bool `json:"late_call,omitzero" doc:"A call of writ's own reached the host after its operation had ended. This is no bypass, and its outcome is unknown."`
 }
 
 // destroyedOf converts an event to its JSON form.
@@ -28,4 +35,39 @@ func destroyedOf(e *outside.Destroyed) Destroyed {
 		Target: TargetOf(e.Target), Name: e.Name, User: e.User, UPID: e.UPID, Outcome: string(e.Outcome()), Detail: e.String(),
 		Time: e.Time.UTC(), Found: e.At.UTC(), Replaced: e.Replaced, Failed: e.Failed, LostAttempt: e.IsLostAttempt(),
 	}
+}
+
+// lateCalls is a part of [Status] that older implementations lack.
+type lateCalls interface {
+	StoredLateCalls(ctx context.Context) ([]outside.LateCall, error)
+}
+
+// activeLateCalls lists the late calls in the form of things that were destroyed outside writ, which older clients can show. Its cursor
+// is the time of the newest one to list.
+func (a *api) activeLateCalls(ctx context.Context, q status.Query, cursor string) (p activityPart, err error) {
+	newest, err := strconv.ParseInt(cursor, 10, 64)
+	if err != nil {
+		return p, errActivityCursor
+	}
+	view, hasThem := a.Status.(lateCalls)
+	if !hasThem {
+		return p, nil
+	}
+
+	of := changeQuery(q)
+	calls, err := view.StoredLateCalls(ctx)
+	for _, c := range calls {
+		isUnlisted := newest == 0 || c.At.UnixNano() <= newest
+		named := q.Name == "" || strings.EqualFold(c.Name, q.Name) || q.Orders[strings.TrimSuffix(c.NonceShort, "…")]
+		if !isUnlisted || !named || !c.Matches(&of) {
+			continue
+		}
+
+		item := &Destroyed{
+			Target: TargetOf(c.Target), Name: c.Name, UPID: c.UPID, Outcome: string(change.Unknown), Detail: c.String(),
+			Time: c.At.UTC(), Found: c.At.UTC(), LateCall: true,
+		}
+		p.items = append(p.items, datedItem{ActivityItem{Outside: item}, c.At, fmt.Sprint(c.At.UnixNano())})
+	}
+	return p, err
 }

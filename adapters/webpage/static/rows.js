@@ -119,7 +119,8 @@ export const outsideRow = o => row({
   small: time(o.time),
 });
 
-export function outsideText({ upid, user, failed, replaced, lost_attempt: lost }) {
+export function outsideText({ upid, user, failed, replaced, lost_attempt: lost, late_call: isLate }) {
+  if (isLate) return 'A call of writ reached Proxmox VE after its operation had ended, and may have taken effect.';
   if (lost) return 'writ did this after the backup from which it was restored.';
   if (!upid) return 'No task of Proxmox VE shows who destroyed or moved it.';
   if (failed) return `${user} tried to destroy it, and a part may be gone: ${fullStop(failed)}`;

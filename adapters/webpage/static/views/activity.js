@@ -207,7 +207,7 @@ const late = ({ time: at, found }) => Date.parse(found) - Date.parse(at) > 600_0
 const outsideRow = o => ({
   key: `outside ${o.upid ?? o.found} ${o.target.guest?.vmid}`,
   at: o.found,
-  is: { word: o.upid ? 'Destroyed' : 'Missing', sign: 'alert', colour: o.lost_attempt ? 'look' : 'harm' },
+  is: { word: o.late_call ? 'Late call' : o.upid ? 'Destroyed' : 'Missing', sign: 'alert', colour: o.lost_attempt ? 'look' : 'harm' },
   who: o.user,
   what: [element('b', { class: 'what' }, named(`${o.name || capital(targetText(o))} ${outsideFate(o)}`, o)),
     element('small', {}, outsideText(o), late(o) && [' ', time(o.time, 'moment'), '.'])],
@@ -241,7 +241,8 @@ function chart({ groups, complete }, first) {
       present.map(kind => element('span', { class: kind !== 'done' && kinds[kind] }, element('i', {}), capital(kind)))));
 }
 
-function outsideFate({ upid, failed, lost_attempt: lost }) {
+function outsideFate({ upid, failed, lost_attempt: lost, late_call: isLate }) {
+  if (isLate) return 'got a delayed call';
   if (!upid) return 'is missing';
   return `${failed ? 'may have been' : 'was'} destroyed ${lost ? 'by an attempt that this ledger has lost' : 'outside writ'}`;
 }

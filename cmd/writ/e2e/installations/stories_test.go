@@ -5,7 +5,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"testing"
 	"time"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // This file compares each guest's story with what people did and what happened on the host.
@@ -119,4 +122,10 @@ func (w *world) fatesOf(g *guest) []string {
 		return []string{"kept"}
 	}
 	return []string{"exists"}
+}
+
+// The guest gets a new name and identity in the time that the restored ledger has lost.
+func TestStoryDoubtsThatGuestIsGoneAfterRestore(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	check(t, parseHistory(t, "1 remove:356546 snapshot:170379 keep:673142 change:512241 roll-back:350156 accept:541421"), false)
 }

@@ -57,6 +57,8 @@ func DoubtText(s *request.Status) string {
 		return ""
 	case s.MayHaveRun:
 		return ", may have run"
+	case len(s.LateCalls) > 0:
+		return settledText(s) + ", then a late call"
 	}
 	return settledText(s)
 }

@@ -54,7 +54,7 @@ func (l look) sources() []attention.Source {
 		{About: "the certificate's renewal", Read: l.renewal},
 		{About: "notices", Read: l.notices},
 		{About: "running operations", Read: l.ops},
-		{About: "failed operations", Read: l.damage},
+		{About: "failed operations", Read: l.endedOps},
 		{About: "standing orders", Read: l.standingOrders},
 		{About: "open requests", Read: l.requests},
 		{About: "the recycle bin", Read: l.bin},

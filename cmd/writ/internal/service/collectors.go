@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/projections/feed"
+	"github.com/writ-pve/writ/projections/status"
 )
 
 // collectors connects the ledger and the record of changes to those that get their events.
@@ -125,5 +126,8 @@ func (c collectors) ledgerFor(name string) notice.Source {
 
 // feed returns the source of notices and of the collectors' events.
 func (s *Service) feed() feed.Ledger {
-	return feed.Ledger{Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.Desk, StandingOrders: s.standingOrders, StandingDesk: s.StandingDesk}
+	return feed.Ledger{
+		Store: s.Store, Agent: s.opts.Config.Agent, Requests: s.Desk, StandingOrders: s.standingOrders, StandingDesk: s.StandingDesk,
+		Ops: status.New(s.views.of(status.View{})),
+	}
 }

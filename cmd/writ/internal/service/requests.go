@@ -43,7 +43,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 
 	var err error
 	s.Desk, err = request.NewDesk(request.Config{
-		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks, Rollbacks: s.rollbacks,
+		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks, Rollbacks: s.rollbacks, LateCalls: s.lateCallsByOrder,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.promptEngine(), Host: s.Host,
 		Requests: requests.New(s.views.of(requests.View{}), s.Store), OnGuest: ops.OnGuest, Detacher: s.Host,
 		AwaitRequests: s.views.of(requests.View{}).WaitCaughtUp,

@@ -240,6 +240,8 @@ func activityRow(item ops.ActivityItem) string {
 		d := item.Decision
 		what := strings.TrimSuffix(d.Text+": "+d.Detail, ": ")
 		return row(d.At, cmp.Or(strings.Join(d.By, ", "), notRecorded), cmp.Or(decisionWords[d.Kind], "done"), what)
+	case item.Outside != nil && item.Outside.LateCall:
+		return row(item.Outside.Found, "the service", item.Outside.Outcome, item.Outside.Detail)
 	case item.Outside != nil:
 		return row(item.Outside.Found, cmp.Or(item.Outside.User, notRecorded), item.Outside.Outcome, console.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:

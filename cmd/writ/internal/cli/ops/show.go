@@ -93,7 +93,9 @@ func opText(w io.Writer, o ops.Op) {
 		row("op", apiclient.AttemptText(w, o.OpID, o.Attempt))
 	}
 	row("upid", o.UPID)
-	if o.Status == nil || !o.Status.MayHaveRun {
+	if o.Status != nil && len(o.Status.LateCalls) > 0 {
+		row("CAREFUL", o.Status.Remedy)
+	} else if o.Status == nil || !o.Status.MayHaveRun {
 		row("effect", o.Effect)
 	}
 	row("left behind", strings.Join(o.LeftBehind, ", "))

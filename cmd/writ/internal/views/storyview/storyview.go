@@ -24,9 +24,10 @@ import (
 // factsKey precedes the chapters of a VMID. The VMID 0 has the facts about all guests.
 func factsKey(vmid int) string { return fmt.Sprintf("f%d/", vmid) }
 
-func headKey(vmid int) string    { return "h" + strconv.Itoa(vmid) }
-func orderKey(n op.Nonce) string { return "o" + string(n) }
-func callKey(n op.Nonce) string  { return "g" + string(n) }
+func headKey(vmid int) string     { return "h" + strconv.Itoa(vmid) }
+func orderKey(n op.Nonce) string  { return "o" + string(n) }
+func callKey(n op.Nonce) string   { return "g" + string(n) }
+func attemptKey(id string) string { return "a" + id }
 
 // sealKey holds the time of the newest seal.
 const sealKey = "s"
@@ -83,7 +84,7 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 6 }
+func (View) Format() int { return 7 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
@@ -148,7 +149,12 @@ func factOf(ctx context.Context, view *projections.Changes, e projections.Event)
 		}
 	}
 
-	if f.IsAboutAll() {
+	switch {
+	case f.Type == op.TypeContested:
+		f.Order, err = projections.Row[op.Nonce](ctx, view, attemptKey(f.Attempt))
+	case f.Attempt != "":
+		view.SetValue(attemptKey(f.Attempt), f.Order)
+	case f.IsAboutAll():
 		f.SealedAt, err = projections.Row[time.Time](ctx, view, sealKey)
 	}
 	return f, found, err

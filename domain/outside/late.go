@@ -1,0 +1,73 @@
+package outside
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Contradicts returns the attempt whose token has started the task, if that attempt had ended without the task. events are those of
+// the attempt's op. The task must be one of [Tasks.OfAttempts], so it may have had an effect.
+func (t Task) Contradicts(events []op.Event) (attempt op.Header, isLate bool) {
+	var launch *op.Launching
+	for _, event := range events {
+		if l, ok := event.(*op.Launching); ok && l.Credential == t.User {
+			launch = l
+		}
+		if launch == nil || op.HeaderOf(event).OpID != launch.OpID {
+			continue
+		}
+
+		switch e := event.(type) {
+		case *op.TaskRunning:
+			// An attempt sends one call, and that call is accounted for. Its task may start others, such as a guest's start after a restore.
+			return op.Header{}, false
+		case *op.Succeeded:
+			return launch.Header, e.Resolution != nil && t.beganAfter(e.At, launch)
+		case *op.Failed:
+			isRejection := e.Kind == op.KindRejected && t.Failed != "" // the host has answered the call with this task's error
+			deniesIt := e.Effect == op.EffectNone && !isRejection
+			return launch.Header, deniesIt || (e.Resolution != nil && t.beganAfter(e.At, launch))
+		}
+	}
+	return op.Header{}, false // recovery still searches for the task
+}
+
+// beganAfter reports whether the task began after a time on writ's clock. The node dates its tasks in whole seconds, by its own clock.
+func (t Task) beganAfter(at time.Time, launch *op.Launching) bool {
+	if onNode := launch.Observed.NodeTime; onNode != 0 { // the clocks disagreed
+		at = at.Add(time.Unix(onNode, 0).Sub(launch.At))
+	}
+	return !t.Began.Before(at.Truncate(time.Second))
+}
+
+// A LateCall is a contested task with its op. The op's fields are empty if the record doesn't show them.
+type LateCall struct {
+	op.Contested
+
+	Nonce  op.Nonce  `json:"nonce,omitempty"`
+	Class  op.Class  `json:"class,omitempty"`
+	Target op.Target `json:"target,omitzero"`
+	Name   string    `json:"name,omitempty"` // of a guest
+}
+
+// String describes the call for people. It names no user, because the call was writ's own.
+func (c LateCall) String() string {
+	what := "operation " + cmp.Or(c.Nonce.Short(), c.NonceShort)
+	if g := c.Target.Guest; g != nil {
+		what = fmt.Sprintf("the %s of %s (%d)", c.Class, cmp.Or(c.Name, "guest"), g.VMID)
+	} else if c.Class != "" {
+		what = fmt.Sprintf("the %s of %s", c.Class, c.Target)
+	}
+	return "A delayed call for " + what + " " + op.LateCallText
+}
+
+// Matches is [Destroyed.Matches] for a late call. Its outcome is unknown, and it has no user.
+func (c LateCall) Matches(q *change.Query) bool {
+	return matches(q, c.Target, change.Change{
+		At: c.At, Call: change.Call{Name: c.String()}, Outcome: change.Unknown, Result: change.Result{Task: c.UPID},
+	})
+}
