@@ -50,9 +50,11 @@ func TestRecoveryListsProtectedGuests(t *testing.T) {
 	}
 }
 
-func TestRecoveryListsAProtectionUntilItsGuestIsGone(t *testing.T) {
+func TestRecoveryListsAProtectionUntilItOrItsGuestIsGone(t *testing.T) {
 	guest := op.Observed{Found: true, Type: op.QEMU, VMID: 105, Name: "web-3", SMBIOSUUID: "a", VMGenID: "a", MACs: []string{"a"}}
-	renamed, successor := guest, guest
+	protected := guest
+	protected.Protection = true
+	renamed, successor := protected, protected
 	renamed.Name = "shop"
 	successor.SMBIOSUUID, successor.VMGenID, successor.MACs = "b", "b", []string{"b"}
 	for name, c := range map[string]struct {
@@ -60,7 +62,8 @@ func TestRecoveryListsAProtectionUntilItsGuestIsGone(t *testing.T) {
 		err    error
 		listed int
 	}{
-		"still there":                  {guest, nil, 1},
+		"still there":                  {protected, nil, 1},
+		"unprotected by hand":          {guest, nil, 0},
 		"renamed":                      {renamed, nil, 1},
 		"the host is down":             {op.Observed{}, errors.New("no route to host"), 1},
 		"destroyed":                    {op.Observed{}, nil, 0},

@@ -34,7 +34,7 @@ func OfDamage(ops []EndedOp, now time.Time) (all []Entry) {
 		e := Entry{
 			Kind: Damaged, Subject: o.place(), View: "op/" + string(o.Nonce), Notify: Elsewhere,
 			Text:   fmt.Sprintf("The %s of %s failed half-way, and data may be lost", o.Class, TargetName(o.Target, o.Name)),
-			Remedy: fmt.Sprintf("See writ ops show %.8s", string(o.Nonce)),
+			Remedy: fmt.Sprintf("See writ ops show %.8s. This entry ends after a day, or once the target is repaired", string(o.Nonce)),
 		}
 		if g := o.Target.Guest; g != nil {
 			e.damagedGuest = g.VMID

@@ -30,7 +30,7 @@ type FencedGuest struct {
 }
 
 // fences lists guests that are protected because of ops that have ended. A protection that is left to people is listed
-// until the writ has expired, or the guest is gone.
+// until the writ has expired, or the guest has lost that protection, or is gone.
 func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, waiting map[op.Nonce]string) ([]FencedGuest, error) {
 	look, cancel := context.WithTimeout(ctx, fencedGuestsTimeout)
 	defer cancel()
@@ -52,7 +52,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		leave := o.State == op.StateFailedClean && o.Released != nil && !o.Released.Lifted
 		// A guest in the recycle bin is protected even without a fence. Removing that protection keeps the guest.
 		inBin := o.Launching != nil && o.Launching.Observed.Protection && o.Started.Class == op.GuestDestroy
-		needsPeople := leave && !inBin && !a.writExpired(&o) && !a.isGone(look, &o)
+		needsPeople := leave && !inBin && !a.writExpired(&o) && !a.isUnprotected(look, &o)
 		if !o.FenceStands() && !needsPeople {
 			continue
 		}
@@ -95,12 +95,12 @@ func (a *recoveryAPI) nextInBin(ctx context.Context, o *op.Op) (string, error) {
 // fencedGuestsTimeout is short, because people need the recovery queue most while the host is down.
 const fencedGuestsTimeout = 2 * time.Second
 
-// isGone reports whether the host proves that the guest of an op no longer exists. Without readGuest, it returns the last
-// result.
-func (a *recoveryAPI) isGone(ctx context.Context, o *op.Op) bool {
+// isUnprotected reports whether the host proves that people have removed the protection of an op's guest, or that the guest no longer
+// exists. Without readGuest, it returns the last result.
+func (a *recoveryAPI) isUnprotected(ctx context.Context, o *op.Op) bool {
 	if a.readGuest == nil {
-		_, gone := a.gone.Load(o.OpID)
-		return gone
+		_, unprotected := a.unprotected.Load(o.OpID)
+		return unprotected
 	}
 	if o.Launching == nil || o.Started.Target.Guest == nil {
 		return false
@@ -109,13 +109,14 @@ func (a *recoveryAPI) isGone(ctx context.Context, o *op.Op) bool {
 	if err != nil {
 		return false
 	}
-	gone := !now.Found || op.CompareGuests(o.Launching.Observed.Identity(), now.Identity()).ProvenOther()
-	if gone {
-		a.gone.Store(o.OpID, struct{}{})
+	isGone := !now.Found || op.CompareGuests(o.Launching.Observed.Identity(), now.Identity()).ProvenOther()
+	unprotected := isGone || !now.Protection
+	if unprotected {
+		a.unprotected.Store(o.OpID, struct{}{})
 	} else {
-		a.gone.Delete(o.OpID)
+		a.unprotected.Delete(o.OpID)
 	}
-	return gone
+	return unprotected
 }
 
 // writExpired reports whether the writ of an op has expired.

@@ -369,7 +369,7 @@ type recoveryAPI struct {
 	view        *projections.Runner                                   // of the queue; may be nil
 	settlements Settlements                                           // may be nil
 	readGuest   func(context.Context, op.Target) (op.Observed, error) // may be nil
-	gone        *sync.Map                                             // the ids of the ops whose guests isGone has found gone
+	unprotected *sync.Map                                             // the ids of the ops for which isUnprotected was true
 }
 
 // A RecoveryReader reads the recovery queue.
@@ -381,7 +381,7 @@ func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue Recover
 	cfg Config,
 ) (live, withoutHost RecoveryReader) {
 	a := &recoveryAPI{
-		Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest, gone: new(sync.Map),
+		Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest, unprotected: new(sync.Map),
 		orders: cfg.Orders,
 		view:   cfg.QueueView,
 	}

@@ -23,9 +23,11 @@ func newFreezeCmd(a *app) *cobra.Command {
 operations that people approve still run, and tasks on the host continue. The token needs the scope
 void. Each freeze has to be ended separately.
 
-To end it, click the freeze on the web page, or run:
+To end it, click the freeze on the web page, or run the commands below.
+writ standing ls shows its NUMBER, and ROLE must have unfreeze: true.
 
-  writ sign --unfreeze NUMBER ...   in a role with unfreeze: true
+  writ sign --unfreeze NUMBER --role ROLE --requested-by NAME \
+      --reason TEXT --key FILE
   writ unfreeze freeze-NUMBER.unfreeze` + standingExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
