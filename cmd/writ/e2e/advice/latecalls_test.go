@@ -1,0 +1,79 @@
+package advice
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// TestLateCallIsAnAlarm plays the rows about late calls for every change, because no other test has them in the whole service.
+func TestLateCallIsAnAlarm(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for _, r := range table {
+		if r.kind == attention.LateCall {
+			t.Run(r.when, func(t *testing.T) { play(t, r) })
+		}
+	}
+}
+
+func TestHarmlessTasksAreNoLateCalls(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
+		s := newSite(t, disk, false)
+
+		s.holdCall(http.MethodDelete, "/nodes/*/qemu/*", fmt.Sprint("--now --qemu ", web))
+		s.pass(10 * time.Minute) // until the fence is lifted
+		s.Sim.EditGuest(web, map[string]string{"lock": "backup"})
+		s.repair() // the late call starts a task, which the lock stops
+		s.pass(time.Minute)
+
+		s.inject(cluster.Fault{Kind: cluster.FaultCut, After: true, Method: http.MethodDelete, Path: "/nodes/*/qemu/*"})
+		s.destroyAtOnce(db) // its reply is lost
+		s.pass(time.Minute)
+
+		s.restart() // the next leader reads the same tasks
+		s.pass(10 * time.Minute)
+
+		s.wantAllWell()
+		if has := s.inventory(); !slices.Contains(has, fmt.Sprint("guest ", web)) || slices.Contains(has, fmt.Sprint("guest ", db)) {
+			t.Errorf("the host has %q, want web without db", has)
+		}
+	})
+}
+
+// followLateCall also checks that each reader tells of the call once, and blames no person, before and after a restart.
+func followLateCall(p *person) {
+	for range 2 {
+		p.wantLateCallTold()
+		p.restart()
+		p.pass(2 * time.Minute)
+	}
+
+	p.checks(`writ ops show \w{8}`)
+	p.sees(`the log of UPID:pve1`)
+	p.waits(`ends after a week`, week)
+}
+
+func (p *person) wantLateCallTold() {
+	for _, command := range []string{
+		"status", "status " + p.order, "changes", "changes --guest web", "audit why web", "audit why --verify 100",
+	} {
+		said := strings.Join(strings.Fields(p.writ(command).text), " ")
+		if !strings.Contains(said, "delayed call") || strings.Contains(said, "outside writ") || strings.Contains(said, "without approval") {
+			p.T.Errorf("writ %s says: %s", command, said)
+		}
+	}
+
+	recorded := strings.Count(p.mustRun("events tail --types OpContested"), "OpContested")
+	if notices := p.countNotices("A delayed call for the"); recorded != 1 || notices != 1 {
+		p.T.Errorf("got %d events and %d notices, want one of each", recorded, notices)
+	}
+}
