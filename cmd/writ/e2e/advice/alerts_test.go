@@ -163,6 +163,15 @@ var alertRows = []row{
 		},
 	},
 	{
+		alert: "WritHostUnreachable", when: "op on a lost node", cause: lasting(12*time.Minute, loseNodeDuringDestroy),
+		follow: func(p *person) {
+			p.checks(`writ recovery ls`)
+			p.checks(`writ recovery show ID`, "ID="+p.order)
+			p.settles()
+			p.waits(`ends about five minutes after`, 5*time.Minute)
+		},
+	},
+	{
 		alert: "WritViewBehind", when: "damaged block", cause: lasting(11*time.Minute, damageViews),
 		follow: func(p *person) {
 			p.checks(`writ projections`)

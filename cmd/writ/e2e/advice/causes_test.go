@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -249,4 +250,10 @@ func (s *site) makePasskey() string {
 	passkey := map[string]any{"key": phone.Line(), "credential": "abc", "origin": page, "signature": signature}
 	s.must(c.Post(s.T.Context(), "/v1/passkeys", passkey, &made))
 	return made.Number
+}
+
+// unlistNode removes a node from host.proxmox.nodes.
+func (s *site) unlistNode(name string) {
+	line := regexp.MustCompile(`(?m)^ +` + name + `: .*\n`)
+	s.edit("writ.yaml", line.FindString(s.read(s.Path("writ.yaml"))), "")
 }

@@ -53,6 +53,27 @@ var kindRows = []row{
 		},
 	},
 	{
+		kind: attention.Node, when: "member isn't listed",
+		cause: lasting(time.Minute, func(s *site) {
+			s.unlistNode("pve2")
+			s.restart()
+		}),
+		follow: func(p *person) {
+			p.types(`sudo writ setup`, " --yes --no-guest --admin-password-file root")
+			p.does(`restart the service`, p.restart)
+		},
+	},
+	{
+		kind: attention.Node, when: "member was removed",
+		cause: lasting(11*time.Minute, func(s *site) {
+			s.must(s.Sim.Node("pve2", pvesim.NodeControl{Up: new(false), Member: new(false)}))
+		}),
+		follow: func(p *person) {
+			p.does(`host.proxmox.nodes lists pve2.* Remove it there`, func() { p.unlistNode("pve2") })
+			p.does(`restart the service`, p.restart)
+		},
+	},
+	{
 		kind: attention.Host, when: "network", cause: lasting(time.Minute, cutHost),
 		follow: func(p *person) {
 			p.checks(`writ doctor`)
