@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [outage idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
+        steps: [outage advice idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
           fuzz, vulnerabilities, systems, package, upgrade]
     runs-on: ubuntu-24.04
     needs: go
