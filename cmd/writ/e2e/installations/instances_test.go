@@ -202,6 +202,29 @@ func TestNoCopyRevivesReplacedSecret(t *testing.T) {
 	})
 }
 
+func TestReplacementWithoutDatabaseSaysHowToEndOldSecret(t *testing.T) {
+	inOwnProcess(t, 2, func(w *world) {
+		one, two := w.pair()
+		old := w.shareToken("ci")
+
+		open := ledger.OpenDatabase
+		ledger.OpenDatabase = func(context.Context, esdb.Options) (ledger.Database, error) { return nil, errors.New("down") }
+		w.wantAt(one, "token create ci --replace", true, "other instances still accept it", "Another --replace here doesn't end it",
+			"writ token revoke ci")
+		ledger.OpenDatabase = open
+
+		// This machine has forgotten the first secret.
+		w.wantAt(one, "token create ci --replace", true)
+		clocktest.Pass(spreading)
+		w.wantToken(one, old, http.StatusUnauthorized)
+		w.wantToken(two, old, http.StatusOK)
+
+		w.wantAt(one, "token revoke ci", true)
+		clocktest.Pass(spreading)
+		w.wantToken(two, old, http.StatusUnauthorized)
+	})
+}
+
 func TestStandbyWithWrongClockCountsAsBroken(t *testing.T) {
 	inOwnProcess(t, 2, func(w *world) {
 		one, _ := w.pair()

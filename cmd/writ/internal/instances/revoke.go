@@ -31,10 +31,16 @@ func RevokeTokens(ctx context.Context, c *config.Config, now time.Time, names ..
 }
 
 // WithdrawSecret ends a token's earlier secrets at all instances, after its entry has got a new one. old is the digest that the entry
-// had. It returns a warning if the other instances can't be told.
+// had. It returns a warning if the other instances can't be told. A later replacement can't make up for that, because the file
+// no longer has the old digest.
 func WithdrawSecret(ctx context.Context, c *config.Config, now time.Time, t config.TokenEntry, old op.Digest) (warnings []string) {
 	replaced := op.CallerRevoked{Name: t.Name, Created: t.Created, OldSecret: secretID(old), NewSecret: secretID(t.SHA256)}
-	return publish(ctx, c, c.TokensFile, []op.CallerRevoked{replaced}, now)
+	if err := record(ctx, c, []op.CallerRevoked{replaced}, now); err != nil {
+		return []string{fmt.Sprintf("the old secret has ended on this machine, but other instances still accept it: %v. "+
+			"Another --replace here doesn't end it there. To finish, copy %s to each of them, and copy none of theirs back. "+
+			"If the old secret has leaked, run writ token revoke %s once the database answers", err, c.TokensFile, t.Name)}
+	}
+	return nil
 }
 
 // RemoveClients is like RevokeTokens for the gateway's clients. It returns the credentials that it has removed.
@@ -115,7 +121,16 @@ func cut[E any](list *[]E, matches func(E) bool) ([]E, error) {
 //
 // A failure is only a warning: there may be no other instance, and a script that repeats the command would find no entry.
 func publish(ctx context.Context, c *config.Config, file string, all []op.CallerRevoked, now time.Time) (warnings []string) {
-	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
+	if err := record(ctx, c, all, now); err != nil {
+		return []string{fmt.Sprintf("the revocation is in force on this machine, but other instances don't have it yet: %v. "+
+			"To finish, copy %s to each of them, or run this command there", err, file)}
+	}
+	return nil
+}
+
+// record appends revocations to the ledger, if that is in a database.
+func record(ctx context.Context, c *config.Config, all []op.CallerRevoked, now time.Time) error {
+	return inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
 		who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: c.Instance}
 		noting := feature.NewStore(store, who, func() time.Time { return now }, func(*feature.Feature) {})
 
@@ -128,9 +143,4 @@ func publish(ctx context.Context, c *config.Config, file string, all []op.Caller
 		}
 		return journal.ConfirmOpen(ctx, store)
 	})
-	if err != nil {
-		return []string{fmt.Sprintf("the revocation is in force on this machine, but other instances don't have it yet: %v. "+
-			"To finish, copy %s to each of them, or run this command there", err, file)}
-	}
-	return nil
 }
