@@ -1,6 +1,7 @@
 package proxmox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,16 +73,23 @@ func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]o
 }
 
 // onlineNodeOf returns a guest's present node, or an error if that is lost. It asks the cluster, because a call to a lost node could
-// take a full timeout. For a guest that isn't listed, it returns the target's node.
+// take a full timeout. For a guest that isn't listed, it returns the target's node, or the answering one if that is lost.
 func (h *Host) onlineNodeOf(ctx context.Context, guest op.Target) (string, error) {
 	at, listed, err := h.FindVMID(ctx, guest.Owner())
-	if err != nil || !listed {
-		return guest.Node, err
+	if err != nil {
+		return "", err
 	}
 
 	state, err := h.State(ctx, h.ActiveFront(ctx))
-	if err != nil || state.Online[at.Node] {
-		return at.Node, err
+	switch {
+	case err != nil:
+		return "", err
+	case !listed && state.Online[guest.Node]:
+		return guest.Node, nil
+	case !listed:
+		return cmp.Or(state.Local, guest.Node), nil // any node leads to the proof that the VMID is free
+	case state.Online[at.Node]:
+		return at.Node, nil
 	}
 	return "", &host.LostGuestError{Guest: at.Guest, Node: at.Node, Removed: !state.HasMember(at.Node)}
 }

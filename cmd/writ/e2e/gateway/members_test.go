@@ -138,6 +138,27 @@ func TestRecycledGuestOnLostNodeNamesStepThatFreesStorages(t *testing.T) {
 	})
 }
 
+func TestGivingUpGuestOfSilentNodeFreesStoragesAtOnce(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := threeNodes{newCallSite(t, "pve1", "pve2", "pve3")}
+		server := bubbletest.ServeCluster(t, w.Sim, pvesim.Listen{Addr: "127.0.0.1:0", Plain: true, EachNode: true})
+		w.Conf.Host.Proxmox.URL, w.Conf.Host.Proxmox.Nodes = server.URL, server.URLs
+		w.Sim.AddStorage(pvesim.Storage{ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"iso"}})
+		sitetest.NoError(t, w.Sim.MoveGuest(911, "pve2"))
+		w.Start()
+		w.Ended(w.Call(w.Gateway, "DELETE", "/nodes/pve2/qemu/911").Text())
+
+		alice := pageOf(w.World, "alice")
+		injectFault(w.World, cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Node: "pve2", Times: -1})
+		w.changeNode("pve2", pvesim.NodeControl{Member: new(false)})
+		alice.wantRefused("DELETE", "/storage/spare", "", "delete that file to give the guest up")
+
+		w.Sim.DestroyGuest(911)
+		alice.asks("DELETE", "/storage/spare", "")
+	})
+}
+
 func TestDoctorDoesNotWaitForSilentNodes(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
