@@ -127,6 +127,10 @@ func (s *situation) explain() Advice {
 		a = behindLostNode(s.Ahead, s.NodeRemoved)
 	case s.NodeRemoved && (s.Cause == CauseUnreachable || s.Cause == CauseLateCall):
 		a = onRemovedNode
+		if s.op.State == op.StateLaunching { // a call that is waiting isn't a task, and a separated node keeps running
+			a.Next = "Don't reconnect NODE with its old configuration. If it is off, check the target and its disks, and settle the operation. " +
+				"If it is on, the call may still be waiting there. " + explanations[CauseLateCall].Next
+		}
 	case s.Cause == CauseStandby:
 		a.Why += " (" + s.Leader + ")"
 		a.Next = "Ask the leader."

@@ -159,6 +159,25 @@ func TestGivingUpGuestOfSilentNodeFreesStoragesAtOnce(t *testing.T) {
 	})
 }
 
+func TestAdviceWarnsOfCallThatWaitsOnSeparatedNode(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newThreeNodes(t)
+		w.Start()
+		const path = "/nodes/pve2/qemu/202"
+		w.Call(w.Gateway, "DELETE", path)
+		injectFault(w.World, cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork, Method: "DELETE", Path: path})
+		r := sitetest.Approve(t, w.Service.Desk, w.Bob, newestRequest(w.World, 202))
+		time.Sleep(5 * time.Second)
+
+		w.changeNode("pve2", pvesim.NodeControl{Corosync: cluster.CorosyncFounded, Member: new(false)})
+		time.Sleep(4 * time.Minute)
+
+		_, said := writtest.Run(t, ops.Commands, "recovery", "show", string(r.Nonce[:8]), "--url", w.Service.URL)
+		w.wantSaid("the advice", said, "Don't reconnect pve2", "the call may still be waiting there", "no running task", "restart pvedaemon")
+	})
+}
+
 func TestDoctorDoesNotWaitForSilentNodes(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
