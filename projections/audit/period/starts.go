@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/projections/audit"
@@ -28,7 +29,8 @@ func (p *replay) followStarts(rec *eventstore.Recorded) {
 	isTakeover := rec.Type == op.TypeTookOver && op.Unmarshal(rec.Data, &e) == nil
 	byCommand := e.Instance == "accept-rollback" || e.Instance == "store-copy" || rec.Stream == op.LedgerStream
 	byStandby := rec.Type == op.TypeHeartbeatsRequested || rec.Stream == op.InstancesStream
-	if byCommand || byStandby || rec.Stream == op.RevocationsStream { // these need no leader, and would hide the gap before a start
+	byRevocation := rec.Stream == op.RevocationsStream || rec.Stream == feature.Stream // the first replaced secret records a feature
+	if byCommand || byStandby || byRevocation {                                        // these need no leader, and would hide the gap before a start
 		return
 	}
 	if isTakeover && !e.At.Before(p.From) {
