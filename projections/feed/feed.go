@@ -6,10 +6,15 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/projections/status"
 )
+
+// LateCalls lists the late calls with their targets. The projection status implements it.
+type LateCalls interface {
+	LateCalls(ctx context.Context) ([]outside.LateCall, error)
+}
 
 // Requests reads requests as they are now. A [request.Desk] implements it.
 type Requests interface {
@@ -24,7 +29,7 @@ type Ledger struct {
 	Requests       Requests
 	StandingOrders *standing.Book
 	StandingDesk   *standing.Desk // nil: notices don't name the tools that a keep stops
-	Ops            *status.Ops    // nil: the notice of a late call doesn't name its target
+	Ops            LateCalls      // nil: the notice of a late call doesn't name its target
 }
 
 // reader may read all requests.

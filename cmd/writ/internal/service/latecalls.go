@@ -43,7 +43,7 @@ func (o outsideWatch) checkAttempt(ctx context.Context, t outside.Task) error {
 	}
 
 	who := s.identity()
-	return s.Engine.RecordContested(op.Contested{ //nolint:contextcheck // the alarm must be recorded even if the term ends
+	return s.Engine.RecordContested(op.Contested{
 		Agent: who.Site.Agent, Instance: who.Instance, At: clock.System{}.Now().UTC(),
 		NonceShort: n.Short(), OpID: attempt.OpID, Attempt: attempt.Attempt, UPID: t.UPID, State: record.State.String(),
 	})
