@@ -13,8 +13,10 @@ import (
 // the attempt's op. The task must be one of [Tasks.OfAttempts], so it may have had an effect.
 func (t Task) Contradicts(events []op.Event) (attempt op.Header, isLate bool) {
 	var launch *op.Launching
+	hasOtherTask := false
 	for _, event := range events {
-		if l, ok := event.(*op.Launching); ok && l.Credential == t.User {
+		// A restored ledger announces the token of a lost attempt again. That attempt's task is older than the announcement.
+		if l, ok := event.(*op.Launching); ok && l.Credential == t.User && t.beganAfter(l.At.Add(-clocksApart), l) {
 			launch = l
 		}
 		if launch == nil || op.HeaderOf(event).OpID != launch.OpID {
@@ -23,17 +25,29 @@ func (t Task) Contradicts(events []op.Event) (attempt op.Header, isLate bool) {
 
 		switch e := event.(type) {
 		case *op.TaskRunning:
-			// An attempt sends one call, and that call is accounted for. Its task may start others, such as a guest's start after a restore.
-			return op.Header{}, false
+			if e.UPID == t.UPID {
+				return op.Header{}, false
+			}
+			hasOtherTask = e.UPID != "" // a settlement as done records this event without a task
 		case *op.Succeeded:
-			return launch.Header, e.Resolution != nil && t.beganAfter(e.At, launch)
+			// The attempt's task may start others, such as a guest's start after a restore.
+			return launch.Header, !hasOtherTask && e.Resolution != nil && t.beganAfter(e.At, launch)
 		case *op.Failed:
-			isRejection := e.Kind == op.KindRejected && t.Failed != "" // the host has answered the call with this task's error
-			deniesIt := e.Effect == op.EffectNone && !isRejection
-			return launch.Header, deniesIt || (e.Resolution != nil && t.beganAfter(e.At, launch))
+			return launch.Header, t.contradictsFailure(e, launch, hasOtherTask)
 		}
 	}
 	return op.Header{}, false // recovery still searches for the task
+}
+
+func (t Task) contradictsFailure(e *op.Failed, launch *op.Launching, hasOtherTask bool) bool {
+	if hasOtherTask {
+		// The call was delivered twice. The probe has seen the tasks that began before the attempt's end.
+		return e.Effect == op.EffectNone && t.Failed == "" && t.beganAfter(e.At, launch)
+	}
+
+	isRejection := e.Kind == op.KindRejected && t.Failed != "" // the host has answered the call with this task's error
+	deniesIt := e.Effect == op.EffectNone && !isRejection
+	return deniesIt || (e.Resolution != nil && t.beganAfter(e.At, launch))
 }
 
 // beganAfter reports whether the task began after a time on writ's clock. The node dates its tasks in whole seconds, by its own clock.

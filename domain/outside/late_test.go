@@ -23,7 +23,11 @@ func TestTaskContradictsAttemptThatEndedWithoutIt(t *testing.T) {
 	noEffect := &op.Failed{Header: first(10), Kind: op.KindNotExecuted, Effect: op.EffectNone}
 	rejected := &op.Failed{Header: first(0), Kind: op.KindRejected, Effect: op.EffectNone}
 	unknown := &op.Failed{Header: first(10), Kind: op.KindResolved, Effect: op.EffectUnknown, Resolution: &op.Resolved{}}
+	noTask := &op.TaskRunning{Header: first(10), Adopted: true} // a settlement as done records it first
 	done := &op.Succeeded{Header: first(10), Resolution: &op.Resolved{}}
+	duplicate := func(began int) outside.Task {
+		return outside.Task{UPID: "UPID:3", User: "writ@pve!w-1", Began: minute(began)}
+	}
 	retry := events{
 		&op.Launching{Header: second(20), Credential: "writ@pve!w-2"}, &op.TaskRunning{Header: second(20)}, &op.Succeeded{Header: second(21)},
 	}
@@ -40,17 +44,21 @@ func TestTaskContradictsAttemptThatEndedWithoutIt(t *testing.T) {
 		"after a later attempt":         {task(30, ""), append(events{launch, noEffect}, retry...), true},
 		"after a settlement":            {task(15, ""), events{launch, unknown}, true},
 		"in the second of a settlement": {task(10, ""), events{launch, unknown}, true},
-		"after people saw it done":      {task(15, ""), events{launch, done}, true},
+		"after people saw it done":      {task(15, ""), events{launch, noTask, done}, true},
 		"on a node that is behind":      {task(7, ""), events{behind, unknown}, true},
 		"succeeds despite a rejection":  {task(0, ""), events{launch, rejected}, true},
+		"a duplicate after no effect":   {duplicate(15), events{launch, running, noEffect}, true},
 
 		"its own":                  {task(0, ""), events{launch, running, &op.Succeeded{Header: first(1)}}, false},
 		"its own, without effect":  {task(0, "locked"), events{launch, running, noEffect}, false},
 		"a lost reply":             {task(0, ""), events{launch}, false},
 		"before a settlement":      {task(1, ""), events{launch, unknown}, false},
-		"before people saw it":     {task(1, ""), events{launch, done}, false},
+		"before people saw it":     {task(1, ""), events{launch, noTask, done}, false},
 		"the cause of a rejection": {task(0, "locked"), events{launch, rejected}, false},
 		"the second attempt's":     {ofRetry, append(events{launch, noEffect}, retry...), false},
+		"a duplicate in time":      {duplicate(1), events{launch, running, noEffect}, false},
+		"a start after a restore":  {duplicate(2), events{launch, running, &op.Succeeded{Header: first(1)}}, false},
+		"from a lost history":      {task(-30, ""), events{launch, rejected}, false},
 		"never announced":          {ofRetry, events{launch, noEffect}, false},
 	} {
 		attempt, got := c.task.Contradicts(c.events)

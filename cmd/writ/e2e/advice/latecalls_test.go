@@ -24,6 +24,31 @@ func TestLateCallIsAnAlarm(t *testing.T) {
 	}
 }
 
+func TestCallAfterSettlementAsDoneIsAnAlarm(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
+		s := newSite(t, disk, false)
+
+		s.Sim.AddSnapshot(web, "old", "")
+		s.holdCall(http.MethodPost, "/nodes/*/qemu/*/snapshot/old/rollback", fmt.Sprint("--class snapshot-rollback --snapshot old --qemu ", web))
+		s.Sim.EditGuest(web, map[string]string{"vmgenid": "0b9c3f0e-6a55-4c1e-9d53-2f6f1c7a8e41"}) // as after a rollback by hand
+		s.pass(5 * time.Minute)
+		s.mustRun("recovery settle %s done --reason 'it looks rolled back'"+approving, s.order)
+		s.pass(time.Minute)
+		s.wantAllWell()
+
+		s.repair()
+		s.pass(time.Minute)
+		s.restart()
+		s.pass(time.Minute)
+
+		recorded := strings.Count(s.mustRun("events tail --types OpContested"), "OpContested")
+		if listed := s.listed(attention.LateCall); recorded != 1 || listed == "" {
+			t.Errorf("got %d events and the entry %q, want one of each", recorded, listed)
+		}
+	})
+}
+
 func TestHarmlessTasksAreNoLateCalls(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
