@@ -235,10 +235,6 @@ type newTasks struct {
 // checkTasks reports what new tasks destroyed. It judges those of all nodes in the order of their ends: a guest can leave one
 // node before a backup is restored under its VMID on another.
 func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
-	if err := w.checkAttempts(ctx, read); err != nil {
-		return err
-	}
-
 	var all []Task
 	for _, r := range read {
 		all = append(all, r.List...)
@@ -249,6 +245,11 @@ func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
 		if err := w.checkTask(ctx, t); err != nil {
 			return err
 		}
+	}
+
+	// This comes second, so that an op that can't be read hides no bypass.
+	if err := w.checkAttempts(ctx, read); err != nil {
+		return err
 	}
 
 	now := w.cfg.Clock.Now().UTC()

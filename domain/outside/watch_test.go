@@ -556,3 +556,29 @@ func TestTaskOfAttemptIsCheckedAgainAfterAnError(t *testing.T) {
 		}
 	})
 }
+
+func TestTaskOfAttemptThatCannotBeCheckedHidesNoBypass(t *testing.T) {
+	in(t, func(w *world) {
+		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Minute)
+		defer cancel()
+		w.after(time.Minute, func() {
+			w.ends("pve1", outside.Task{User: "writ@pve!w-1"})
+			w.ends("pve2", outside.Task{User: "root@pam", Target: op.Target{Node: "pve2", Volume: "local:vm-100-disk-1"}})
+		})
+
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		var last error
+		outside.New(outside.Config{
+			Store: w.store, Clock: w, Host: w, Log: slog.New(slog.NewTextHandler(&w.log, nil)),
+			Identity:     journal.Identity{Site: gate.Site{Agent: "lab"}},
+			Ordered:      func(context.Context, outside.Task) (bool, error) { return false, nil },
+			CheckAttempt: func(context.Context, outside.Task) error { return errors.New("the op can't be read") },
+			Report:       func(err error) { last = err },
+		}).Run(ctx)
+
+		if alarms := strings.Count(w.log.String(), "destroyed without an order"); alarms != 1 || last == nil {
+			w.t.Errorf("got %d alarms and the error %v, want one alarm and an error", alarms, last)
+		}
+	})
+}
