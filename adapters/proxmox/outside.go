@@ -205,7 +205,7 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 // restoreTexts come before a restore changes the guest (qemu-server API2/Qemu.pm#create_vm). A storage's lock can time out
 // when the old disks are already gone.
 var restoreTexts = api.WholeTexts(
-	`unable to restore (?:VM|CT) [0-9]+ - (?:- )?(?:protection mode enabled|vm is running)`,
+	`unable to restore (?:VM|CT) [0-9]+ - (?:- )?(?:protection mode enabled|vm is running|can't overwrite running container)`,
 	`can't lock file '(?:/var/lock/qemu-server/lock-[0-9]+\.conf|/run/lock/lxc/pve-config-[0-9]+\.lock)' - got timeout`,
 )
 

@@ -14,6 +14,8 @@ func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
 		storageLock = "can't lock file '/var/lock/pve-manager/pve-storage-local-lvm' - got timeout"
 		guestLock   = "can't lock file '/var/lock/qemu-server/lock-107.conf' - got timeout"
 		restore     = "POST /nodes/pve1/qemu?vmid=107&force=1&archive="
+		restoreCT   = "POST /nodes/pve1/lxc?vmid=107&force=1&restore=1&storage=local-lvm&ostemplate="
+		running     = "unable to restore CT 107 - can't overwrite running container"
 	)
 	for name, c := range map[string]struct {
 		kind              pvesim.Kind
@@ -23,6 +25,7 @@ func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
 		"destroy after the first volume": {pvesim.LXC, "DELETE /nodes/pve1/lxc/107", cluster.StageFree + "1", storageLock, 1},
 		"restore after the old disks":    {pvesim.QEMU, restore, cluster.StageAllocate + "0", storageLock, 1},
 		"restore before any change":      {pvesim.QEMU, restore, cluster.StageStart, guestLock, 0},
+		"restore of a running container": {pvesim.LXC, restoreCT, cluster.StageStart, running, 0},
 		"thin pool after its removal": {
 			pvesim.QEMU, "DELETE /nodes/pve1/disks/lvmthin/data?volume-group=vg2&cleanup-disks=1",
 			cluster.StageCheck, "no such volume group 'vg2'", 1,
@@ -36,7 +39,7 @@ func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
 			r.Pools()
 			r.Guest(c.kind)
 			method, target, _ := strings.Cut(c.call, " ")
-			if c.call == restore {
+			if c.call == restore || c.call == restoreCT {
 				target += r.Backup(107)
 			}
 			_, mark := after(t, r.Rig, nil)
