@@ -65,7 +65,7 @@ const UnlistedNodes = "unlisted"
 func OfUnlistedNodes(nodes []string) Entry {
 	return Entry{
 		Kind: Node, Subject: UnlistedNodes, Notify: IfLasting, NeedsHost: true,
-		Text:   "host.proxmox.nodes lacks " + brief(strings.Join(nodes, ", ")) + ". Only a listed node can stand in if another one is lost",
+		Text:   "host.proxmox.nodes lacks " + brief(strings.Join(nodes, ", ")) + ". Only a listed node can be the fallback if another one is lost",
 		Remedy: "Run sudo writ setup while those nodes are online. Or add their addresses there, and restart the service",
 	}
 }

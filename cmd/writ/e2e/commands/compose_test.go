@@ -77,15 +77,14 @@ func readCompose(t *testing.T) (c composeFile, text string) {
 		// Its paths start from its own folder. Loading adds to the maps.
 		must(t, yaml.Load([]byte(strings.NewReplacer("file: ../", "file: ", " ..", " .").Replace(included)), &c))
 	}
-	variable := regexp.MustCompile(`\$\{\w+:-([^}]*)\}`) // replaced by its default
 	for name, s := range c.Services {
-		s.Image = variable.ReplaceAllString(s.Image, "$1")
+		s.Image = withDefaults(s.Image)
 		c.Services[name] = s
 		for i, arg := range s.Command {
 			s.Command[i] = strings.ReplaceAll(arg, "$$", "$")
 		}
 		for key, value := range s.Environment {
-			s.Environment[key] = variable.ReplaceAllString(value, "$1")
+			s.Environment[key] = withDefaults(value)
 		}
 	}
 	return c, text
@@ -572,4 +571,15 @@ func buildContext(t *testing.T) string {
 		must(t, err)
 	}
 	return dir
+}
+
+// innermostVariable matches a variable whose default has no further one.
+var innermostVariable = regexp.MustCompile(`\$\{\w+:-([^{}]*)\}`)
+
+// withDefaults replaces each variable in a value of a Compose file by its default.
+func withDefaults(value string) string {
+	for innermostVariable.MatchString(value) {
+		value = innermostVariable.ReplaceAllString(value, "$1")
+	}
+	return value
 }

@@ -94,7 +94,7 @@ func writCommand(t *testing.T, args ...string) *exec.Cmd {
 //
 //	cluster [guests]     start a simulated cluster with so many guests (3 if not
 //	                     said: qemu 100 web-1, qemu 101 db-2, lxc 102 cache-3) and
-//	                     set SIM_URL, SIM_TOKEN_ID, SIM_SECRET_FILE, SIM_USER,
+//	                     set SIM_URL, SIM_NODES, SIM_TOKEN_ID, SIM_SECRET_FILE, SIM_USER,
 //	                     SIM_PASSWORD_FILE and SIM_CA_FILE
 //	jsonenv VAR FILE KEY set an environment variable to a member of a JSON object;
 //	                     FILE may be stdout
@@ -145,7 +145,7 @@ func requireTools(names ...string) error {
 
 func scriptCluster(ts *testscript.TestScript, neg bool, args []string) {
 	f := simcluster.Options{
-		Listen: "127.0.0.1:0", Nodes: []string{"pve1", "pve2"}, Guests: 3, Seed: 1,
+		Listen: "127.0.0.1:0", ListenEach: true, Nodes: []string{"pve1", "pve2"}, Guests: 3, Seed: 1,
 		TaskTime: time.Millisecond, AuthDelay: 10 * time.Millisecond,
 	}
 	if neg || len(args) > 1 {
@@ -159,7 +159,10 @@ func scriptCluster(ts *testscript.TestScript, neg bool, args []string) {
 	ready, stop, err := f.Start(dir)
 	ts.Check(err)
 	ts.Defer(func() { ts.Check(stop()) })
+	nodes, err := json.Marshal(ready.URLs)
+	ts.Check(err)
 	ts.Setenv("SIM_URL", ready.URL)
+	ts.Setenv("SIM_NODES", string(nodes))
 	ts.Setenv("SIM_TOKEN_ID", ready.TokenID)
 	ts.Setenv("SIM_SECRET_FILE", ready.SecretFile)
 	ts.Setenv("SIM_USER", ready.User)
