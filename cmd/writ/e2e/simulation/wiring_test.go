@@ -14,6 +14,7 @@ var unwired = map[string]string{
 	"Repeats":    "there is no gateway, so no client has a record of calls; e2e/installations plays repeats",
 	"Detacher":   "only the gateway detaches disks",
 	"Rollbacks":  "they only correct answers, which e2e/installations compares with the host",
+	"LateCalls":  "they only correct answers, and e2e/advice plays them with the watcher of tasks",
 	"ReadMarks":  "no other installation marks guests",
 	"Ended":      "it only spares lists from folding streams",
 	"InBin":      "it only spares removals from reading the host",
