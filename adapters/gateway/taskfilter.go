@@ -30,8 +30,10 @@ func (f taskFilter) admits(u UPID) bool {
 	fits := func(name, value string) bool { return cmp.Or(f.call.Params.Get(name), value) == value }
 	began := int(u.Start.Unix())
 	inPeriod := intParam(f.call, "since", began) <= began && began <= intParam(f.call, "until", began)
+	onNode := f.node == "" || f.node == u.Node
+	fitsParams := fits("vmid", u.ID) && fits("typefilter", u.Type) && f.admitsUser(u.AuthID)
 
-	return cmp.Or(f.node, u.Node) == u.Node && fits("vmid", u.ID) && fits("typefilter", u.Type) && inPeriod && f.admitsUser(u.AuthID)
+	return onNode && inPeriod && fitsParams
 }
 
 func (f taskFilter) admitsUser(user string) bool {

@@ -32,7 +32,11 @@ func (c Call) wording() *class.Wording {
 	content := c.Setting("content")
 	mayTakeBackups := content == "" || strings.Contains(content, "backup")
 	hasRule := c.Form.Has("prune-backups") || c.Form.Has("maxfiles")
-	if (mayTakeBackups || hasRule) && (hadBackupFolder || hasBackupFolder || len(c.Changes()) > 1) {
+	concernsBackups := mayTakeBackups || hasRule
+	namesBackupFolder := hadBackupFolder || hasBackupFolder
+	changesMore := len(c.Changes()) > 1
+
+	if concernsBackups && (namesBackupFolder || changesMore) {
 		return c.FoldersAndMore
 	}
 	return c.Folders

@@ -264,7 +264,10 @@ func (g *guide) makePlan(ctx context.Context) (p plan, changes bool, err error) 
 		}
 	}
 	makesSecret := slices.ContainsFunc(p.steps, func(s access.Step) bool { return s.Token != "" || s.Password != "" })
-	needsRestart := g.fresh || g.addedNodes || g.config.Changed() || len(g.secrets)+len(g.eventFiles) > 0 || g.route != nil || makesSecret
+	changesConfig := g.addedNodes || g.config.Changed() || g.route != nil
+	writesFiles := makesSecret || len(g.secrets)+len(g.eventFiles) > 0
+	needsRestart := g.fresh || changesConfig || writesFiles
+
 	// Without systemd, setup leaves it to the user to load a draft.
 	g.reloads = !needsRestart && g.policy.Service() != nil && (g.systemd || !g.policy.HasDraft())
 	p.effect = g.policy.Effect(ctx, g.Now())
