@@ -12,7 +12,7 @@
 // # Known limits
 //
 //   - A row tries one cause of its alert or kind. Most have several.
-//   - The harness stands in for systemd, and flags such as --yes stand in for a terminal's questions.
+//   - The harness simulates systemd, and flags such as --yes answer a terminal's questions.
 package advice
 
 import (

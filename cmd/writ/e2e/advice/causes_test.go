@@ -214,7 +214,7 @@ func leaveDisk(s *site) {
 	s.repair()
 }
 
-// approveAll stands in for alice's phone, on which she approves each request until stop is called.
+// approveAll simulates alice's phone, on which she approves each request until stop is called.
 func (s *site) approveAll() (stop func()) {
 	ctx, stop := context.WithCancel(s.T.Context())
 	go func() {

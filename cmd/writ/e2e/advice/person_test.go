@@ -107,7 +107,7 @@ func (p *person) run(pattern string, changes []string) (code int) {
 
 var unprotect = regexp.MustCompile(`^qm set (\d+) --delete protection$`)
 
-// execute stands in for the shells of writ's machine and of the nodes.
+// execute simulates the shells of writ's machine and of the nodes.
 func (p *person) execute(line string) answer {
 	p.T.Helper()
 	switch program, args, _ := strings.Cut(line, " "); {
