@@ -47,7 +47,7 @@ type Elector struct {
 
 	mu       sync.Mutex    // guards what follows
 	term     *Term         // nil while another instance leads
-	began    chan struct{} // closed when there is a term
+	began    chan struct{} // closed when there is a term, or this instance becomes a standby
 	ready    chan struct{} // of the present term, or else of the next one
 	standby  bool          // another instance leads
 	leader   string        // see Leader
@@ -147,14 +147,21 @@ func (e *Elector) mustNotLead() bool {
 		return false
 	}
 
-	// This cause lasts until the service restarts, so the lock needn't cover the check.
+	e.standBy()
+	return true
+}
+
+// standBy tells callers that wait for a term that none is about to begin. It does nothing during a term.
+func (e *Elector) standBy() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.standby {
-		e.standby = true
-		close(e.began)
+
+	if e.standby || e.term != nil {
+		return
 	}
-	return true
+	e.standby = true
+	close(e.began)
+	e.began = make(chan struct{})
 }
 
 // hostTimeTimeout is how long a takeover waits for the host's time. Callers wait for the takeover.
