@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -162,12 +161,6 @@ func (s *site) wantSound(opened *inprocess.Service) {
 	served := must(service.Start(s.t.Context(), service.Options{Config: must(config.LoadToServe(s.Config)), Log: slog.New(slog.DiscardHandler)}))
 	defer sitetest.Stop(s.t, served)
 
-	if !served.Engine.Leadership().Leads { // on a database, every instance begins as a standby
-		select {
-		case <-served.Engine.Ready():
-		case <-within(s.t, time.Minute).Done():
-		}
-	}
 	sitetest.NoError(s.t, served.Engine.AwaitLeadership(s.t.Context()))
 
 	if report := must(audit.Verify(s.t.Context(), audit.NewStoreReader(served.Store), audit.Options{})); !report.Sound {

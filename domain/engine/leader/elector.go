@@ -49,17 +49,17 @@ type Elector struct {
 	term     *Term         // nil while another instance leads
 	began    chan struct{} // closed when there is a term, or this instance becomes a standby
 	ready    chan struct{} // of the present term, or else of the next one
-	standby  bool          // another instance leads
+	standby  bool          // another instance leads, or may lead; false during the first try to take over
 	leader   string        // see Leader
 	resigned bool
 }
 
-// NewElector returns an elector that stands by until Run is called. Terms end with stopping,
+// NewElector returns an elector that does nothing until Run is called. Terms end with stopping,
 // which ends with running at the latest.
 func NewElector(stopping, running context.Context, cfg ElectorConfig) *Elector {
 	return &Elector{
 		cfg: cfg, stopping: stopping, running: running,
-		began: make(chan struct{}), ready: make(chan struct{}), standby: cfg.Lease > 0,
+		began: make(chan struct{}), ready: make(chan struct{}),
 	}
 }
 
@@ -114,7 +114,7 @@ func (e *Elector) takeOver(seen uint64) *Term {
 		if e.stopping.Err() == nil {
 			e.cfg.Log.Error("this instance could not take over, trying again; nothing is launched until it can", "err", err)
 		}
-		if e.cfg.Clock.Wait(e.stopping, pause) != nil {
+		if e.waitToTryAgain(e.stopping, pause) != nil {
 			return nil
 		}
 	}
@@ -149,6 +149,15 @@ func (e *Elector) mustNotLead() bool {
 
 	e.standBy()
 	return true
+}
+
+// waitToTryAgain waits between two tries to lead. If the ledger is shared, this instance is a standby from its first wait on,
+// so that its callers can turn to another one. Until then they wait, because the first try usually succeeds.
+func (e *Elector) waitToTryAgain(ctx context.Context, d time.Duration) error {
+	if e.cfg.Lease > 0 {
+		e.standBy()
+	}
+	return e.cfg.Clock.Wait(ctx, d)
 }
 
 // standBy tells callers that wait for a term that none is about to begin. It does nothing during a term.
@@ -201,7 +210,7 @@ func (e *Elector) beginTerm(lead *Lead) *Term {
 		}
 		e.cfg.Log.Error("this instance leads, but is not ready to; nothing is launched until it is", "err", err)
 		// No heartbeat meanwhile, so that another instance can take over.
-		_ = e.cfg.Clock.Wait(t.ctx, e.cfg.CheckEvery)
+		_ = e.waitToTryAgain(t.ctx, e.cfg.CheckEvery)
 	}
 
 	e.cfg.BeforeTerm()

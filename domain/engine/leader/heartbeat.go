@@ -69,7 +69,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			return now.epoch, true
 		}
 
-		if e.cfg.Clock.Wait(e.stopping, e.cfg.Lease/5) != nil {
+		if e.waitToTryAgain(e.stopping, e.cfg.Lease/5) != nil {
 			return 0, false
 		}
 	}

@@ -112,7 +112,6 @@ roles:
 	for _, orders := range [][]string{{"db.writ"}, {"db.writ", "web.writ"}} {
 		s := w.start("serve", "--config", "lab/writ.yaml")
 		address := s.await(regexp.MustCompile(`writ serves \S+ at (\S+)`))
-		s.await(regexp.MustCompile(`(this instance leads)`))
 		for _, file := range orders {
 			w.do("submit", "--url", address, file)
 		}

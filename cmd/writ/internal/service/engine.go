@@ -112,7 +112,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	defer cancel()
 	switch err := s.Engine.AwaitLeadership(waiting); {
 	case err == nil:
-	case s.opts.Config.Store.Remote() && s.Engine.Suspended() == nil: // on a database, every instance begins as a standby
+	case s.opts.Config.Store.Remote() && s.Engine.Suspended() == nil: // on a database, a standby is normal
 		s.opts.Log.Info("this instance is not the leader yet")
 	default:
 		s.opts.Log.Warn("this instance is not the leader yet", "err", err)

@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
@@ -29,8 +31,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -55,7 +59,6 @@ func newLeaderAndStandby(t *testing.T) (w *servicetest.World, standby *service.S
 	standby, err = servicetest.Start(t, &second)
 	sitetest.NoError(t, err)
 	t.Cleanup(func() { sitetest.Stop(t, standby) })
-	w.Until("the standby's first look at the ledger", func() bool { return standby.Engine.Leadership().Leader != "" })
 	return w, standby
 }
 
@@ -185,6 +188,38 @@ func TestStandbyAnswersEveryGETAsTheLeader(t *testing.T) {
 			if !answered {
 				t.Errorf("%s: no call has succeeded, so the comparison proves nothing; extend pathsOf or fillLedger", route)
 			}
+		}
+	})
+}
+
+// delayTakeovers makes the bubble's database take a second to record a takeover.
+func delayTakeovers(t *testing.T) {
+	t.Helper()
+	open := ledger.OpenDatabase
+	t.Cleanup(func() { ledger.OpenDatabase = open })
+
+	ledger.OpenDatabase = func(ctx context.Context, o esdb.Options) (ledger.Database, error) {
+		db, err := open(ctx, o)
+		db.(bubbletest.Database).Before = func(call storetest.AppendCall) {
+			if call.Events[0].Type == op.TypeTookOver {
+				_ = clock.System{}.Wait(t.Context(), time.Second)
+			}
+		}
+		return db, err
+	}
+}
+
+func TestOnlyInstanceOnDatabaseAcceptsRequestRightAfterStart(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w, only, _ := servicetest.NewReplicas(t)
+		w.Conf = &only
+		delayTakeovers(t)
+
+		for range 2 { // on a new ledger, and after a clean stop
+			sitetest.NoError(t, w.TryStart())
+			_, err := w.Service.Desk.Make(t.Context(), request.Caller{Name: "local"}, sitetest.Destroy105())
+			sitetest.NoError(t, err)
+			w.Stop()
 		}
 	})
 }
