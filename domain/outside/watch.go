@@ -27,60 +27,9 @@ const (
 	recordAfter = 100
 	// maxReports is the number of reports after which the progress is recorded.
 	maxReports = 1000
-	// missingFor is how many looks in a row a guest must be missing. A node may list a task late.
-	missingFor = 3
 	// clocksApart is the largest accepted difference between the clocks of writ and a node.
 	clocksApart = time.Minute
-	// maxLookups limits the calls for missing guests in one poll.
-	maxLookups = 50
 )
-
-// A Host shows what happened on a cluster.
-type Host interface {
-	// NodesOn returns the nodes of the cluster, and whether they are on. It fails if there is no quorum, or if the API
-	// token may not see all tasks.
-	NodesOn(ctx context.Context) (map[string]bool, error)
-	// TasksAfter returns what has ended on a node after a mark. With nil it only returns the newest mark.
-	TasksAfter(ctx context.Context, node string, after *Mark) (Tasks, error)
-	// PresentGuests lists all guests that the API token may see.
-	PresentGuests(ctx context.Context) ([]Guest, error)
-	// IsVMIDTaken reports whether a guest has a VMID, even if the API token may not see it.
-	IsVMIDTaken(ctx context.Context, vmid int) (bool, error)
-}
-
-// Tasks are ended tasks of a node.
-type Tasks struct {
-	List []Task // those that destroyed or moved something, oldest first
-	Read int    // how many there were in all
-	Last Mark   // the newest
-	// Forgot means that the node has forgotten some tasks, and only lists those that ended after From. From is zero if it lists
-	// none.
-	Forgot bool
-	From   time.Time
-
-	// OfAttempts are the tasks of any type that ran under an attempt's token, unless their error proves that they changed nothing.
-	// They have no target.
-	OfAttempts []Task
-}
-
-// A Task destroyed something, or moved a guest.
-type Task struct {
-	UPID, User string
-	Target     op.Target
-	Began      time.Time // by the node's clock, as Ended
-	Ended      time.Time
-	Restores   bool   // a backup, perhaps over a guest
-	Moves      bool   // a guest, perhaps to another cluster
-	Failed     string // how it ended unless it succeeded
-}
-
-// A Guest is a guest in the cluster's list.
-type Guest struct {
-	op.Guest
-
-	Node, Name string
-	Unfinished bool // it is being created, cloned or restored
-}
 
 // Config is what a Watcher needs.
 type Config struct {
@@ -115,15 +64,6 @@ type Watcher struct {
 	tasks   map[string]int // the number that was read, by node
 	reports int
 	missed  []Gap
-}
-
-// listedGuest is a guest that was listed in the last poll.
-type listedGuest struct {
-	Guest
-
-	first, last time.Time // when it was listed
-	missedPolls int       // since then
-	mayBeGone   bool      // a task since then would explain its absence: a migration or a failed restore
 }
 
 // New returns a watcher.
@@ -325,64 +265,6 @@ func (w *Watcher) checkTask(ctx context.Context, t Task) error {
 		return nil
 	}
 	delete(w.guests, vmid) // if it is still there, the next list has it again
-	return nil
-}
-
-// compareGuests reports guests that are missing although no task shows why.
-func (w *Watcher) compareGuests(ctx context.Context) error {
-	list, err := w.cfg.Host.PresentGuests(ctx)
-	if err != nil {
-		return err
-	}
-
-	now := w.cfg.Clock.Now().UTC()
-	for _, g := range list {
-		before := w.guests[g.VMID]
-		if before == nil || before.Type != g.Type {
-			if g.Unfinished {
-				continue // if that task fails, the host removes the guest again
-			}
-			before = &listedGuest{first: now}
-			w.guests[g.VMID] = before
-		}
-
-		if g.Name == "" {
-			g.Name = before.Name // the list omits names for some seconds
-		}
-		before.Guest = g
-		before.last = now
-		before.missedPolls = 0
-		before.mayBeGone = false
-	}
-
-	lookups := 0
-	for vmid, g := range w.guests {
-		if g.last.Equal(now) {
-			continue
-		}
-		if g.mayBeGone {
-			delete(w.guests, vmid)
-			continue
-		}
-
-		g.missedPolls++
-		if g.missedPolls < missingFor || lookups == maxLookups {
-			continue
-		}
-
-		lookups++
-		taken, err := w.cfg.Host.IsVMIDTaken(ctx, vmid)
-		if err != nil {
-			return err
-		}
-		if !taken { // otherwise the token may not see it any more
-			vanished := Task{Target: op.Target{Node: g.Node, Guest: &g.Guest.Guest}, Began: g.last, Ended: g.last}
-			if err := w.report(ctx, vanished, g.Name); err != nil {
-				return err
-			}
-		}
-		delete(w.guests, vmid)
-	}
 	return nil
 }
 
