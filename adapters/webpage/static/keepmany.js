@@ -44,7 +44,7 @@ export const isLosingMarks = ({ wait }) => wait?.state === 'leaving' && !wait.pr
 
 /**
  * awaitMarks updates the answers to keeps until their guests have lost their marks, or are held up. It gives up if nothing happens for
- * a minute: the service goes on by itself.
+ * a minute. The service continues anyway.
  * @param {Kept[]} answers
  * @param {AbortSignal} signal
  * @param {(done: number, total: number) => void} progress

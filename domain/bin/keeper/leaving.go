@@ -6,8 +6,8 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 )
 
-// A keep only needs the ledger, but removing the guest's marks needs the host. This file separates the two, so that no cancellation waits
-// for the host on behalf of another. Nothing here must survive a crash: the state leaving is on record, and a new leader finds it.
+// A keep only needs the ledger, but removing the guest's marks needs the host. This file separates the two, so that one guest's calls to the
+// host never delay another guest's keep. Nothing here must survive a crash: the state leaving is on record, and a new leader finds it.
 
 type recordOnlyKey struct{}
 

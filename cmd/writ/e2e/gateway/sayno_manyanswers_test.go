@@ -42,7 +42,7 @@ func TestKeepOfManyReportsGoneGuestToTokenThatCannotRead(t *testing.T) {
 		w.Sim.DestroyGuest(301)
 
 		code, said := runNo(w, "keep", "--qemu", "300-301", "--json", "--token-file", writtest.File(t, "token", secret))
-		isFinal := code == console.ExitPrecondition || code == console.ExitInFlight // the second if the service has found out by itself
+		isFinal := code == console.ExitPrecondition || code == console.ExitInFlight // the second if the service has noticed it first
 		if !isFinal || !strings.Contains(said, "was destroyed") || strings.Count(said, `"safe":true`) != 1 {
 			t.Errorf("got exit code %d and\n%s", code, said)
 		}

@@ -102,7 +102,7 @@ func (dr *doctor) checkBalancer(ctx context.Context, front inventory.EndpointChe
 	defer cancel()
 	if nodes := dr.host.NodesAtUsualAddress(ctx, balancerTries); len(nodes) > 1 {
 		dr.diagnosis.add(Warn, "balancer", "put one node's own address into host.proxmox.url, and list all nodes in host.proxmox.nodes: "+
-			"writ then switches to another node by itself",
+			"writ then switches to another node automatically",
 			"host.proxmox.url is answered by changing nodes (%s), so writ can't tell which node has confirmed something",
 			strings.Join(nodes, ", "))
 	}
