@@ -160,6 +160,10 @@ func newService(o Options) *Service {
 	return s
 }
 
+// failedStartGrace is how long a service whose start has failed may take to stop. It may already lead. If it had no time to resign,
+// the next start would wait for a whole lease.
+const failedStartGrace = 3 * time.Second
+
 // Start starts a service. After an error nothing keeps running.
 func Start(ctx context.Context, o Options) (*Service, error) {
 	// Check the policy before anything is opened or recorded.
@@ -172,7 +176,9 @@ func Start(ctx context.Context, o Options) (*Service, error) {
 	}
 	s := newService(o)
 	if err := s.started.start(ctx, s.parts()...); err != nil {
-		return nil, errors.Join(err, s.Stop(canceledContext()))
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), failedStartGrace)
+		defer cancel()
+		return nil, errors.Join(err, s.Stop(grace))
 	}
 	return s, nil
 }

@@ -224,6 +224,23 @@ func TestOnlyInstanceOnDatabaseAcceptsRequestRightAfterStart(t *testing.T) {
 	})
 }
 
+func TestFailedStartLetsNextOneLeadAtOnce(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w, only, _ := servicetest.NewReplicas(t)
+		onBusyPort := only
+		onBusyPort.Listen = bubbletest.Serve(t, http.NotFoundHandler()).Listener.Addr().String()
+		if _, err := servicetest.Start(t, &onBusyPort); err == nil || !strings.Contains(err.Error(), "listen") {
+			t.Fatalf("got %v, want an error about the port", err)
+		}
+
+		w.Conf = &only
+		sitetest.NoError(t, w.TryStart())
+		if status := w.Service.Engine.Leadership(); status.Epoch != 2 {
+			t.Errorf("got %+v, want the second term", status)
+		}
+	})
+}
+
 func TestStandbyRefusalsNameTheLeader(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w, standby := newLeaderAndStandby(t)
