@@ -105,6 +105,9 @@ func serve(ctx context.Context, c *console.Console, version string, f serveFlags
 		_ = clock.System{}.Wait(ctx, time.Second) // ctx is checked above
 		s, conf, log, err = startService(ctx, c, version, f)
 	}
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return nil // it was stopped while it was starting
+	}
 	if err != nil {
 		if console.IsTerminal(c.Out) && !console.IsTerminal(c.Err) { // as with writ serve 2>serve.log &
 			fmt.Fprintf(c.Out, "writ serve has not started: %v\n", err)
