@@ -93,6 +93,12 @@ func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
 // Such a keep covers whichever guest has the number.
 func (k Keep) awaitsIdentity() bool { return k.By == ByRestore && k.Identity.Type == "" }
 
+// hasRestoredKeepAfter reports whether a restore has repeated a keep since a time. That doesn't change the guest's state: only a
+// read of the guest shows whether it has left the recycle bin.
+func (g Guest) hasRestoredKeepAfter(t time.Time) bool {
+	return slices.ContainsFunc(g.Keeps, func(k Keep) bool { return k.By == ByRestore && k.At.After(t) })
+}
+
 // ShowsKeep reports whether people have removed the protection of a guest in the recycle bin, which a restored stream may not know.
 func (g Guest) ShowsKeep(seen op.Observed) bool {
 	return !seen.Protection && (seen.InBin != "" || (g.Removed() && !g.isGone(seen)))

@@ -46,6 +46,7 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	case StateEntering:
 		return g.enter(l, policy, now)
 	case StateStranded:
+		l.Wanted = l.Wanted || g.hasRestoredKeepAfter(later(l.SeenAt, g.Check.OffAt))
 		return g.lookDaily(l, now)
 	}
 

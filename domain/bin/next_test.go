@@ -314,3 +314,27 @@ func TestGuestThatAwaitsItsShutdownIsReadDaily(t *testing.T) {
 		}
 	}
 }
+
+// People have kept the guest in the time that a restore has lost, so it has no marks any more.
+func TestStrandedGuestIsReadOnceAfterRestoreRepeatsItsKeep(t *testing.T) {
+	restoredAt := day.Add(time.Hour)
+	g, err := guestsInEachState(t)[bin.StateStranded].Apply(&bin.KeepCarried{
+		Header: bin.Header{Request: nonce, At: restoredAt}, Guest: op.Guest{Type: op.QEMU, VMID: 105}, Identity: bin.IdentityOf(asItWas()),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, c := range map[string]struct {
+		seenAt time.Time
+		want   bin.Action
+	}{
+		"last read before the restore": {restoredAt.Add(-time.Minute), bin.Read},
+		"read since":                   {restoredAt.Add(time.Minute), bin.Idle},
+	} {
+		step := bin.Next(g, bin.Look{SeenAt: c.seenAt}, terms, restoredAt.Add(time.Hour))
+		if step.Do != c.want {
+			t.Errorf("%s: got action %d, want %d", name, step.Do, c.want)
+		}
+	}
+}

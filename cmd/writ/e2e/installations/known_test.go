@@ -35,6 +35,11 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		},
 		{"story doubts a change to an heir", "1 remove:1 keep:1 reuse:0 change:24"},
 		{"keep survives a restore", "1 sign:0 back-up:0 remove:0 keep:0 restore:0 sign:0 remove:0 wait-out:0"},
+		{
+			"stranded guest's keep survives a rollback",
+			"1 sign:924493 remove:346041 void:812468 snapshot:680192 keep:406142 roll-back:325520 remove:280617 accept:719755 " +
+				"remove-kept:68713 wait-out:306870",
+		},
 		{"void hands no guest to an older order", "1 sign:60 sign:0 remove:0 void:0 remove:1"},
 		{"rule for a tool drops no backup", "1 edit:276 request:0 approve:0 wait-out:0"},
 		{"unfreeze gives notice", "1 sign:0 remove:0 freeze:0 wait:3 unfreeze:0 wait:0"},
