@@ -12,7 +12,7 @@ const RespondAsync = "respond-async"
 
 // A Preference is part of the input of each route that can keep a guest.
 type Preference struct {
-	Prefer string `header:"Prefer" example:"respond-async" doc:"With respond-async, the answer comes as soon as the cancellation is on record. The service removes a kept guest's marks afterwards."`
+	Prefer string `header:"Prefer" example:"respond-async" doc:"respond-async answers as soon as the cancellation is on record."`
 }
 
 // Apply returns the context for the cancellation. It ignores unknown preferences, as the RFC demands.
