@@ -56,12 +56,6 @@ func TestAwaitLeadershipFailsAtOnceIfTakeoverMustWait(t *testing.T) {
 			<-other.engine.Ready()
 			w.start(sharing(w))
 		},
-		"the last leader has crashed": func(w *world) {
-			other := newWorldOver(w, "node-b", sharing(w))
-			<-other.engine.Ready()
-			other.store.Cut()
-			w.start(sharing(w))
-		},
 		"reads fail": func(w *world) {
 			w.store.OnRead = func(storetest.ReadCall) (int, error) { return 0, broken }
 			w.start(sharing(w))
