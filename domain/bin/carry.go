@@ -93,7 +93,7 @@ func (g Guest) KeepToCarry(seen op.Observed, next Identity) *KeepCarried {
 // Such a keep covers whichever guest has the number.
 func (k Keep) awaitsIdentity() bool { return k.By == ByRestore && k.Identity.Type == "" }
 
-// hasRestoredKeepAfter reports whether a restore has repeated a keep since a time. That doesn't change the guest's state: only a
+// hasRestoredKeepAfter reports whether a restore has repeated a keep after t. That doesn't change the guest's state: only a
 // read of the guest shows whether it has left the recycle bin.
 func (g Guest) hasRestoredKeepAfter(t time.Time) bool {
 	return slices.ContainsFunc(g.Keeps, func(k Keep) bool { return k.By == ByRestore && k.At.After(t) })

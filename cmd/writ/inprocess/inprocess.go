@@ -103,7 +103,7 @@ func Open(ctx context.Context, configFile string, o Options) (*Service, error) {
 	return s, nil
 }
 
-// awaitLeadership waits until this process may run ops. On a database, it may have to wait for another one's lease.
+// awaitLeadership waits until this process may run ops. On a database, another instance's lease may have to end first.
 func (s *Service) awaitLeadership(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

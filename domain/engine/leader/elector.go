@@ -160,7 +160,7 @@ func (e *Elector) waitToTryAgain(ctx context.Context, d time.Duration) error {
 	return e.cfg.Clock.Wait(ctx, d)
 }
 
-// standBy tells callers that wait for a term that none is about to begin. It does nothing during a term.
+// standBy makes this instance a standby, and wakes the callers that are waiting for a term. It does nothing during a term.
 func (e *Elector) standBy() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

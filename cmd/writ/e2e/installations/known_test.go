@@ -36,7 +36,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"story doubts a change to an heir", "1 remove:1 keep:1 reuse:0 change:24"},
 		{"keep survives a restore", "1 sign:0 back-up:0 remove:0 keep:0 restore:0 sign:0 remove:0 wait-out:0"},
 		{
-			"stranded guest's keep survives a rollback",
+			"kept guest is not stranded again after a rollback",
 			"1 sign:924493 remove:346041 void:812468 snapshot:680192 keep:406142 roll-back:325520 remove:280617 accept:719755 " +
 				"remove-kept:68713 wait-out:306870",
 		},
