@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Driver carries out the ops of one class. Only Observe, ExtraRights, Recheck and Probe do I/O.
+// A Driver carries out the ops of one class. Only Observe, Prepare, Complete, ExtraRights, Recheck and Probe do I/O.
 type Driver struct {
 	Class op.Class
 
@@ -28,6 +28,10 @@ type Driver struct {
 	// Compose returns the request. Node and ids are already checked, and the request is compared with requestForm before it
 	// is sent.
 	Compose func(in op.Intent, seen op.Observed) op.Request
+
+	// Prepare makes a change that the host needs before the request, with the request's credential; nil if there is none. The
+	// request isn't sent after an error.
+	Prepare func(ctx context.Context, h *Launcher, t Attempt, as *api.Credential) error
 
 	// Complete returns the request as it is sent, if the announced one lacks something that must not be on record. Nil: it is
 	// sent as announced.

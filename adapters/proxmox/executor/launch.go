@@ -165,6 +165,15 @@ func (x *executor) send(
 	d := x.driver.On(t.Target)
 	announced := t.Announced
 
+	if d.Prepare != nil {
+		if err := d.Prepare(ctx, h, t, as); err != nil {
+			if p != nil {
+				p.discard(ctx)
+			}
+			return "", err
+		}
+	}
+
 	m := d.Mutation(t)
 	if d.Complete != nil {
 		var err error
