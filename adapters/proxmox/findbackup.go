@@ -71,7 +71,7 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 		case q.Verified && !found.Verified:
 			fault = op.Because("is not verified yet: only a Proxmox Backup Server does that, for example in a verify job")
 		case q.Protect && !found.Protected:
-			fault = noRoomToProtect(b, all, storages)
+			fault = h.noRoomToProtect(ctx, b, all, storages)
 		}
 		if !fault.Exists() {
 			return host.Backup{Seen: found, Node: b.Node}, nil
@@ -104,25 +104,30 @@ func candidates(all []inventory.ListedBackup, q host.BackupQuery) []inventory.Li
 	return append(first, rest...)
 }
 
-// defaultMaxProtected is how many backups of a VMID the host protects on a storage, for callers without Datastore.Allocate
-// (pve-storage Storage.pm#get_max_protected_backups). An attempt's token never has that.
-const defaultMaxProtected = 5
-
 // noRoomToProtect returns why the host would refuse to protect one of a VMID's backups. The host changes a backup's notes
 // before it checks its limit, so writ checks first.
-func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, storages []inventory.Storage) op.Obstacle {
+func (h *Host) noRoomToProtect(
+	ctx context.Context, b inventory.ListedBackup, all []inventory.ListedBackup, storages []inventory.Storage,
+) op.Obstacle {
 	name, _, _ := strings.Cut(b.VolID, ":")
-	limit, protected := defaultMaxProtected, 0
+	limit, isDefault := inventory.DefaultMaxProtected, true
 	for _, s := range storages {
 		if s.Name == name && s.MaxProtected != nil {
-			limit = int(*s.MaxProtected)
+			limit, isDefault = int(*s.MaxProtected), false
 		}
 	}
+
+	var volids []string
 	for _, other := range all {
 		sameStorage := other.Node == b.Node && strings.HasPrefix(other.VolID, name+":")
 		if bool(other.Protected) && sameStorage && other.Subtype == b.Subtype {
-			protected++
+			volids = append(volids, other.VolID)
 		}
+	}
+
+	protected := len(volids)
+	if isDefault && protected >= limit { // the attempt's token then gets the right to exceed it
+		protected -= h.CountPins(ctx, b.Node, volids)
 	}
 	if limit < 0 || protected < limit {
 		return op.Obstacle{}

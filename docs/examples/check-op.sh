@@ -149,7 +149,8 @@ check_unsigned() {
   jq -cj .intent "$event" > document.json
   digest=$(sum < document.json)
   holds '$e.payload_sha256 == $digest and ($d.class | IN(
-    "guest-start", "guest-resume", "snapshot-create", "backup-create", "guest-set-aside", "guest-keep", "backup-protect"))'
+    "guest-start", "guest-resume", "snapshot-create", "backup-create", "guest-set-aside", "guest-keep", "backup-protect",
+    "backup-pin", "backup-unpin"))'
 
   load_policy "$event"
   remind 'the rule or request that allows this UNSIGNED op'

@@ -176,8 +176,14 @@ func (g Guest) HasReleased(n op.Nonce, now time.Time) bool {
 	return released && checkIsFresh
 }
 
-// Wants reports whether the guest's state calls for an op that marks it, removes its marks, or protects its backup.
+// Wants reports whether the guest's state calls for an op that marks it, removes its marks, or changes the protection of a backup.
 func (g Guest) Wants(in op.Intent) bool {
+	if in.Class == op.BackupUnpin { // a waiting guest can also lose a pin, to make room for protect_backup
+		return true
+	}
+	if in.Class == op.BackupPin {
+		return g.Removed()
+	}
 	if string(g.Order.SetAside) != in.Params.SetAside {
 		return false
 	}

@@ -121,6 +121,18 @@ var rows = []Row{
 	row(bin.TypeMarksFound, bin.RestoreStream, func(e *bin.MarksFound) string {
 		return fmt.Sprintf("guests that may be in the recycle bin, and that the restored ledger has yet to check: %d", len(e.Guests))
 	}),
+	row(bin.TypePinningBegan, bin.PinStream, func(e *bin.PinningBegan) string {
+		return fmt.Sprintf("backups of guest %d on storage %s may be protected for now", e.VMID, e.Place.Storage)
+	}),
+	row(bin.TypePinned, bin.PinStream, func(e *bin.Pinned) string {
+		return strings.TrimSuffix(fmt.Sprintf("the earlier backups of guest %d are checked; %s", e.VMID, e.Risk), "; ")
+	}),
+	row(bin.TypeUnpinned, bin.PinStream, func(e *bin.Unpinned) string {
+		return fmt.Sprintf("no backup of guest %d has a temporary protection any more", e.VMID)
+	}),
+	row(bin.TypePinsSearched, bin.PinStream, func(*bin.PinsSearched) string {
+		return "the restored ledger has searched all storages for temporary protections"
+	}),
 	row(bin.TypeDetachBegan, bin.StreamPrefix, func(e *bin.DetachBegan) string {
 		return fmt.Sprintf("its protection is lifted for a moment, so that %s can detach %s", e.By, strings.Join(e.Volumes, ", "))
 	}, collect(notice.Operation)),

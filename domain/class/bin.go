@@ -1,6 +1,6 @@
 package class
 
-var binClasses = []*Description{&guestSetAside, &guestKeep, &backupProtect}
+var binClasses = []*Description{&guestSetAside, &guestKeep, &backupProtect, &backupPin, &backupUnpin}
 
 // guestSetAside puts a stopped guest into the recycle bin: it is protected, doesn't start with its node, and a line in its
 // notes says why, if they have room. The digest binds the write to the present configuration.
@@ -49,17 +49,51 @@ var backupProtect = Description{
 	Since:     "0.1.0",
 	Benign:    true,
 	OrderedBy: "protect_backup in the policy",
-	Requests: map[Kind]Request{Volume: {
-		Method: "PUT", Path: contentDelete.Path, Must: map[string]string{"protected": "1", "notes": "{set_aside}"},
-	}},
-	Params: []Param{{Name: "set_aside", Required: true}},
-	Needs:  []Condition{HoldsBackup},
+	Requests:  editBackup("1"),
+	Params:    []Param{{Name: "set_aside", Required: true}},
+	Needs:     []Condition{HoldsBackup},
 	Rights: []Right{
 		{Privilege: "Datastore.AllocateSpace", On: OnStorage},
 		{Privilege: "VM.Backup", On: OnBackedUp},
 	},
 	Looks: backupDelete.Looks,
 	Order: "Protect", Outcome: "protected",
+}
+
+// backupPin protects an earlier backup of a guest in the recycle bin against its jobs. A line in the notes marks the protection as
+// temporary.
+var backupPin = Description{
+	Name:       "backup-pin",
+	Since:      "0.1.0",
+	Benign:     true,
+	OrderedBy:  "undo in the policy",
+	Reconciled: true,
+	Requests:   editBackup("1"),
+	Needs:      []Condition{HoldsBackup},
+	Rights:     pinRights,
+	Order:      "Protect for now", Outcome: "protected for now",
+}
+
+// backupUnpin lifts that protection, and removes its line.
+var backupUnpin = Description{
+	Name:       "backup-unpin",
+	Since:      "0.1.0",
+	Benign:     true,
+	OrderedBy:  "writ keep",
+	Reconciled: true,
+	Requests:   editBackup("0"),
+	Needs:      []Condition{HoldsBackup},
+	Rights:     pinRights,
+	Order:      "End the temporary protection of", Outcome: "left to its retention again",
+}
+
+// pinRights are optional. With lesser rights, the host only protects five backups, and a destroy takes those on the guest away.
+var pinRights = []Right{{Privilege: "Datastore.Allocate", On: OnStorage, Why: "protect the backups of guests in the recycle bin"}}
+
+func editBackup(protected string) map[Kind]Request {
+	return map[Kind]Request{Volume: {
+		Method: "PUT", Path: contentDelete.Path, Must: map[string]string{"protected": protected, "notes": "{set_aside}"},
+	}}
 }
 
 // configure returns the requests of a call that changes a guest's configuration. The host answers once that is done, without

@@ -23,6 +23,9 @@ type Description struct {
 	// OrderedBy is what leads to such an op, such as a command. Callers can't submit it: only the request desk does. Empty
 	// for all other classes.
 	OrderedBy string
+	// Reconciled means that the op takes no data, and that the desk reads its target again and repeats it as needed. So an attempt
+	// without an answer ends with an unknown effect, and people never settle it.
+	Reconciled bool
 
 	// CarriesCall means that the op has no request of its own. It carries one of [Calls] in its parameters, exactly as people
 	// have signed it. That call determines its target, its words and the rights that it needs.

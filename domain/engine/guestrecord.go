@@ -295,7 +295,7 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 }
 
 // isHarmless reports whether an op on a volume takes nothing from the volume's guest, whenever it acts.
-func isHarmless(in op.Intent) bool { return in.Class == op.BackupProtect }
+func isHarmless(in op.Intent) bool { return in.Class == op.BackupProtect || in.About().Reconciled }
 
 func (e *Engine) ownerOf(volume string) int {
 	e.mu.Lock()

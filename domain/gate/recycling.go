@@ -31,6 +31,9 @@ func (p *Policy) permitRecycling(site Site, a *Authenticated, facts op.Facts) De
 	if in.Class == op.BackupProtect { // a guest keeps the terms of its entry, even if the policy has dropped them since
 		detail = "its guest is about to be destroyed; requested by " + quote(a.caller)
 	}
+	if in.Class == op.BackupPin || in.Class == op.BackupUnpin {
+		detail = "the recycle bin protects the earlier backups of its guests while they wait"
+	}
 	if in.Class == op.GuestSetAside {
 		if p == nil || p.roles[role] == nil {
 			return p.refuse(RoleNotPermitted, fmt.Sprintf("role: the policy has no role %s", quote(role)))

@@ -31,6 +31,8 @@ const (
 	GuestSetAside    Class = "guest-set-aside"
 	GuestKeep        Class = "guest-keep"
 	BackupProtect    Class = "backup-protect"
+	BackupPin        Class = "backup-pin"
+	BackupUnpin      Class = "backup-unpin"
 )
 
 // Classes returns all classes, in the order of the documentation.

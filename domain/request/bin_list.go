@@ -126,6 +126,9 @@ func (d *Desk) listBin(
 		if r.Status != nil && r.Status.IsHeld() {
 			r.Why = cmp.Or(r.Why, r.Status.Why)
 		}
+		if risk := d.keeper.BackupRisk(ctx, g, h.Made.Plan); risk != "" {
+			r.Why = strings.TrimPrefix(r.Why+"; "+risk, "; ")
+		}
 		r.measure()
 		all = append(all, r)
 	}

@@ -111,6 +111,9 @@ type Config struct {
 	InBin func(ctx context.Context) (map[int]*bin.Guest, error)
 	// Detacher is optional: see keeper.Config.
 	Detacher host.Detacher
+	// Pins and AllUpgraded are optional: see keeper.Config.
+	Pins        host.PinReader
+	AllUpgraded func() error
 	// ReadMarks is Host.ReadGuest for the comparison after a restore. It leaves out the marks of other installations. It is optional.
 	ReadMarks func(ctx context.Context, target op.Target) (op.Observed, error)
 
@@ -190,6 +193,9 @@ func NewDesk(cfg Config) (*Desk, error) {
 	if slices.Contains(required, false) {
 		return nil, errors.New("request: Store, Policies, Engine, Host, Requests, OnGuest, Guests, Clock, Random, " +
 			"CheckSpace and Frozen are required")
+	}
+	if cfg.Pins != nil && cfg.AllUpgraded == nil {
+		return nil, errors.New("request: Pins needs AllUpgraded")
 	}
 	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {
 		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",

@@ -21,7 +21,7 @@ func (d *Desk) newKeeper() *keeper.Keeper {
 		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
 		Desk: keepersDesk{d}, OnGuest: c.OnGuest, Guests: c.Guests, Witness: c.Witness, Bin: c.Bin, Frozen: c.Frozen,
 		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause, Detacher: c.Detacher,
-		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batch.Since, Go: c.Go,
+		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batch.Since, Go: c.Go, Pins: c.Pins, AllUpgraded: c.AllUpgraded,
 	})
 }
 
@@ -39,6 +39,13 @@ func (d *Desk) Refresh(ctx context.Context, vmid int) error {
 func (d *Desk) TakeUpKept(ctx context.Context) {
 	if epoch, err := d.leaderEpoch(); err == nil {
 		d.keeper.TakeUpKept(ctx, epoch)
+	}
+}
+
+// TendPins is keeper.Keeper.TendPins. It does nothing while another instance leads, or while launching is stopped.
+func (d *Desk) TendPins(ctx context.Context) {
+	if epoch, err := d.acceptingEpoch(); err == nil {
+		d.keeper.TendPins(ctx, epoch)
 	}
 }
 

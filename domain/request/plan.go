@@ -50,11 +50,14 @@ func (d *Desk) withActiveJobs(ctx context.Context, plan op.Plan, w draftWait) op
 	}
 	cluster, err := d.cfg.Host.RetentionOf(ctx, plan.Target.Guest.VMID)
 	if err != nil {
-		plan.Unknown = append(plan.Unknown, op.PlanGap{What: "whether a backup job prunes its backups while it waits", Why: err.Error()})
+		plan.Unknown = append(plan.Unknown, op.PlanGap{What: op.UnknownPruning, Why: err.Error()})
 		return plan
 	}
-	staysInJobs := w.drafted.Terms.Backup != gate.BackupNone || w.setAside == ""
-	plan.Remains = append(plan.Remains, cluster.ActiveJobs(plan, staysInJobs)...)
+	jobs := cluster.ActiveJobs(plan, true)
+	if w.setAside != "" {
+		jobs = cluster.ActiveJobsInBin(plan, w.drafted.Terms.Backup != gate.BackupNone)
+	}
+	plan.Remains = append(plan.Remains, jobs...)
 	return plan
 }
 

@@ -32,7 +32,7 @@ func (in *Streams) retryStep(s *Status) string {
 	switch {
 	case s.Guest == bin.StateStranded && s.ReplacedBy == "":
 		return newRequest
-	case s.Guest != "", s.Class == op.GuestSetAside, s.Class == op.GuestKeep: // the recycle bin decides what follows
+	case s.Guest != "", s.Class.Recycles(): // the recycle bin decides what follows
 		return ""
 	case s.Class.About().SubmittedByCaller:
 		return "repeat the call at the gateway. It needs a new approval"

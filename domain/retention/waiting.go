@@ -16,12 +16,21 @@ import (
 //
 // With staysInJobs, the guest must not leave its jobs, so that step is to protect the backups.
 func (c Cluster) ActiveJobs(plan op.Plan, staysInJobs bool) []op.PlanItem {
+	return c.activeJobs(plan, staysInJobs, "To stop that")
+}
+
+// ActiveJobsInBin is ActiveJobs for a guest in the recycle bin, whose earlier backups are pinned.
+func (c Cluster) ActiveJobsInBin(plan op.Plan, staysInJobs bool) []op.PlanItem {
+	return c.activeJobs(plan, staysInJobs, "Meanwhile writ protects those from before the removal. If writ bin says that it can't")
+}
+
+func (c Cluster) activeJobs(plan op.Plan, staysInJobs bool, beforeStep string) []op.PlanItem {
 	vmid := plan.Target.Guest.VMID
 	var items []op.PlanItem
 	for _, run := range c.Runs(vmid) {
 		item := op.PlanItem{Kind: op.PlanActiveJob, Name: run.Job}
 		if c.mayPrune(run) && mayHaveBackups(plan, run.Storage) {
-			item.Note = fmt.Sprintf("%s. To stop that, %s", run.warning(), c.stepToStop(run, vmid, staysInJobs))
+			item.Note = fmt.Sprintf("%s. %s, %s", run.warning(), beforeStep, c.stepToStop(run, vmid, staysInJobs))
 		}
 		items = append(items, item)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -18,6 +19,7 @@ type recycled struct {
 	guests map[op.Nonce]*recycledGuest
 	asked  map[string][]op.Nonce // the requests for each stay, by set_aside
 	past   map[uint64]pastStay   // by the hash of the stay's stream
+	pins   bin.PinRecord
 }
 
 // A pastStay remains of a destroyed guest, because a backup can bring the guest back with its marks.
@@ -121,6 +123,31 @@ func (a *auditor) binEvent(e *eventstore.Recorded) {
 	}
 }
 
+// pinEvent checks an event about pinned backups.
+func (a *auditor) pinEvent(e *eventstore.Recorded) {
+	if !a.ops.follow(e) {
+		return
+	}
+
+	pins, err := a.bin.pins.Apply(e.Type, e.Data)
+	switch {
+	case errors.Is(err, op.ErrUnknownEvent):
+		a.main.find(UnknownEvent, e, "", "an event about pinned backups", e.Type)
+	case err != nil:
+		a.main.find(BadEvent, e, "", "an event that can follow", err.Error())
+	}
+	a.bin.pins = pins
+}
+
+// pinning returns what justifies an op that pins or unpins a backup; nil unless the record names its guest and storage.
+func (a *auditor) pinning(e *op.Started) *signedop.Document {
+	hasBackup := func(at host.BackupPlace) bool { return at.Storage == e.Target.Storage() }
+	if e.SubmittedBy != bin.ByBin || !slices.ContainsFunc(a.bin.pins.Of(e.Target.Owner()).Places, hasBackup) {
+		return nil
+	}
+	return &signedop.Document{Class: op.GuestDestroy}
+}
+
 // setAside returns the record that a writ names; nil if there is none, or if the guest was kept since.
 func (a *auditor) setAside(u *signedop.Unverified) *op.SetAside {
 	if u == nil {
@@ -139,6 +166,10 @@ func (a *auditor) setAside(u *signedop.Unverified) *op.SetAside {
 // recycling returns the requested destroy that justifies an op which puts a guest into the recycle bin, keeps it, or protects its
 // backup; nil if there is none on record. The caller must have made the request, or kept the guest.
 func (a *auditor) recycling(e *op.Started) *signedop.Document {
+	if e.Class == op.BackupPin || e.Class == op.BackupUnpin {
+		return a.pinning(e)
+	}
+
 	// The guest's state can change between the decision and the claim, so the whole stay counts. See opOnGuest for the launch.
 	stay := op.Nonce(e.Intent.Params.SetAside)
 	if g := a.bin.guests[stay]; g != nil {

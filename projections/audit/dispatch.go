@@ -198,6 +198,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		if w.follow(e) {
 			decode[bin.MarksFound](w.tally, e, bin.TypeMarksFound)
 		}
+	case stream == bin.PinStream:
+		a.pinEvent(e)
 	case stream == hostversion.Stream:
 		w.releaseEvent(e)
 	case stream == gate.PolicyStream:
@@ -274,7 +276,7 @@ func ours(typ string) bool {
 	}
 	ofOrder := decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ)
 	ofProgram := decodes(standing.Decode, typ) || decodes(client.Decode, typ)
-	return ofOrder || ofProgram || decodes(outside.Decode, typ)
+	return ofOrder || ofProgram || decodes(outside.Decode, typ) || decodes(bin.DecodePinEvent, typ)
 }
 
 // decodes reports whether a package's decoder knows a type.

@@ -72,7 +72,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	for _, d := range class.All() {
 		c := op.Class(d.Name)
 		reach, allowed := classes[c]
-		if !allowed {
+		if !allowed || (d.Reconciled && !n.own) { // without a service user, there is no recycle bin
 			continue
 		}
 

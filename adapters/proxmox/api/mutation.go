@@ -35,6 +35,7 @@ const (
 	Mark                                 // adds a mark to the guest's description
 	ChangeDigest                         // changes the digest of the guest's configuration, and nothing that matters
 	Abort                                // aborts the task with which another attempt shuts the guest down
+	Unpin                                // removes a backup's temporary protection, or its line
 )
 
 // Scope is what an attempt is about. A mutation may name nothing else.
@@ -49,6 +50,7 @@ type Scope struct {
 	Guest  op.Guest // zero if the target is none
 	Fenced string   // digest of the configuration after the fence's write
 	Task   UPID     // to be aborted
+	Backup string   // the path of the backup to be unpinned
 }
 
 // Form is what a request must look like: its exact method and path, or the path's pattern, all parameters of must, any
@@ -121,6 +123,7 @@ var (
 	// EntryTokenForm matches the name of a token that stands for a keep, a void, a late no, a freeze or a policy. It never gets rights.
 	EntryTokenForm = regexp.MustCompile(`^[kn]-(?:guest-[1-9][0-9]{2,8}(?:-[0-9a-f]{16})?|(?:op|no|standing)-[0-9a-f]{32,}|standing|` +
 		`policy(?:\.(?:key|person)\.[0-9a-f]{16})?)-r[0-9]{1,19}-[0-9a-f]{16}$`)
+	anyNotes = regexp.MustCompile(`(?s).*`)
 	// keptForm matches a text that ends in the line of a guest that was kept.
 	keptForm = regexp.MustCompile(`(?s)\A.*Kept by writ \([0-9a-f]{8}\)\.\z`)
 	// markForm matches a text that ends in a mark.
@@ -171,6 +174,8 @@ func (m Mutation) Check() error {
 		return m.outdates(path)
 	case Unprotect:
 		return m.liftsOwn(path)
+	case Unpin:
+		return m.is(http.MethodPut, s.Backup, nil, Params{"protected": Exactly("0"), "notes": anyNotes})
 	case Abort:
 		if !s.IsOwnShutdown(s.Task) {
 			return fmt.Errorf("%s is no attempt's shutdown of %s", Clip(s.Task.String()), path)
@@ -190,16 +195,20 @@ func (m Mutation) outdates(path string) error {
 	return fmt.Errorf("%s %s does more than change the digest of %s", Clip(m.Request.Method), Clip(m.Request.Path), path)
 }
 
-// onWire returns the request and its body as they are sent. A guest's notes go into the body: the host accepts only 8 KiB of
+// onWire returns the request and its body as they are sent. Notes go into the body: the host accepts only 8 KiB of
 // header, and logs the query.
 func (m Mutation) onWire() (op.Request, url.Values) {
 	r := m.Request
 	query, err := url.ParseQuery(r.Query)
-	if err != nil || r.Method != http.MethodPut || !query.Has("description") {
+	notes := "description" // of a guest
+	if query.Has("notes") {
+		notes = "notes" // of a backup
+	}
+	if err != nil || r.Method != http.MethodPut || !query.Has(notes) {
 		return r, m.Body
 	}
-	body := url.Values{"description": query["description"]}
-	query.Del("description")
+	body := url.Values{notes: query[notes]}
+	query.Del(notes)
 	r.Query = query.Encode()
 	return r, body
 }

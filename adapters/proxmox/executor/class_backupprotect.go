@@ -26,10 +26,11 @@ func protectDriver() *Driver {
 				Method: http.MethodPut, Path: inventory.VolumePath(seen.Node, in.Target.Volume), Query: query.Encode(),
 			}
 		},
-		Complete: addBackupNotes,
-		Refusals: func(Attempt) []api.Pattern { return beforeProtection },
-		Recheck:  sameVolume,
-		Probe:    probeProtection,
+		Complete:    addBackupNotes,
+		ExtraRights: rightToExceedPins,
+		Refusals:    func(Attempt) []api.Pattern { return beforeProtection },
+		Recheck:     sameVolume,
+		Probe:       probeProtection,
 	}
 }
 
@@ -47,6 +48,26 @@ var beforeProtection = api.WholeTexts(
 	// The storage couldn't be activated.
 	`[^\s:]+: error fetching datastores - [^\n]*`,
 )
+
+// rightToExceedPins returns the right without which the host's default limit would refuse the protection, if pins have used up
+// that limit.
+func rightToExceedPins(ctx context.Context, h *inventory.Cluster, t Attempt) ([]api.Right, error) {
+	_, rows, err := h.ReadVolume(ctx, t.Node, t.Target.Volume)
+	if err != nil {
+		return nil, err
+	}
+
+	var protected []string
+	for _, row := range rows {
+		if bool(row.Protected) && op.ParseVolumeID(row.VolID).BackupOwner == t.Target.Owner() {
+			protected = append(protected, row.VolID)
+		}
+	}
+	if len(protected) < inventory.DefaultMaxProtected || h.CountPins(ctx, t.Node, protected) == 0 {
+		return nil, nil
+	}
+	return []api.Right{{Object: "/storage/" + t.Target.Storage(), Privilege: "Datastore.Allocate"}}, nil
+}
 
 // addBackupNotes completes an announced request with the backup's notes.
 func addBackupNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request, error) {

@@ -71,6 +71,7 @@ var drivers = sync.OnceValue(func() []*Driver {
 		powerDrivers(),
 		pauseDrivers(),
 		binDrivers(),
+		pinDrivers(),
 		snapshotDrivers(),
 		volumeDrivers(),
 	)

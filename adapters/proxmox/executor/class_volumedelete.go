@@ -28,6 +28,7 @@ func volumeDriver(class op.Class) *Driver {
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
 			return op.Request{Method: http.MethodDelete, Path: inventory.VolumePath(seen.Node, in.Target.Volume)}
 		},
+		Prepare: liftPinBeforeDeletion,
 		// pve-storage API2/Storage/Content.pm#delete. It only answers with a task's error if the request has a delay.
 		Refusals: func(t Attempt) []api.Pattern {
 			return api.WholeTexts(badVolumeName, `storage '`+regexp.QuoteMeta(t.Target.Storage())+`' does not exist`)
@@ -71,6 +72,9 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 		return seen, nil
 	}
 	seen.Found, seen.Volume = true, v
+	if a.Intent.Class == op.BackupDelete {
+		notePin(ctx, h, t, &seen)
+	}
 	if a.Intent.Class != op.VolumeDelete {
 		return seen, nil // guests refer to no backup
 	}

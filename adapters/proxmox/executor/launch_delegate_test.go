@@ -15,7 +15,7 @@ import (
 
 func TestSenderCanRunEveryClass(t *testing.T) {
 	for _, c := range op.Classes() {
-		if c.About().UsesCallersCredential {
+		if c.About().UsesCallersCredential || c.About().Reconciled {
 			continue
 		}
 		t.Run(string(c), func(t *testing.T) {
@@ -51,7 +51,7 @@ func TestSenderNeverWipesDisk(t *testing.T) {
 
 func TestEveryClassGoesThroughDelegate(t *testing.T) {
 	for _, c := range op.Classes() {
-		if c.About().UsesCallersCredential {
+		if c.About().UsesCallersCredential || c.About().Reconciled {
 			continue
 		}
 		t.Run(string(c), func(t *testing.T) {

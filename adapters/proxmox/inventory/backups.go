@@ -200,16 +200,25 @@ func (s Storage) nodesToAsk(preferred string, state State) []string {
 
 // BackupNotes reads all notes of a backup. A backup server lists only their first line.
 func (cl *Cluster) BackupNotes(ctx context.Context, node, volid string) (string, error) {
+	notes, _, err := cl.BackupAttributes(ctx, node, volid)
+	return notes, err
+}
+
+// BackupAttributes is BackupNotes, and also reports whether the backup is protected.
+func (cl *Cluster) BackupAttributes(ctx context.Context, node, volid string) (notes string, isProtected bool, _ error) {
 	var backup struct {
-		Notes *string `json:"notes"`
+		Notes     *string   `json:"notes"`
+		Protected *api.Flag `json:"protected"`
 	}
 	if err := cl.readBackup(ctx, node, volid, VolumePath(node, volid), Required, &backup); err != nil {
-		return "", err
+		return "", false, err
 	}
-	if backup.Notes == nil { // the host leaves out what it can't read (pve-storage API2/Storage/Content.pm#info)
-		return "", fmt.Errorf("the host can't read the notes of %s", volid)
+
+	// The host leaves out what it can't read (pve-storage API2/Storage/Content.pm#info).
+	if backup.Notes == nil {
+		return "", false, fmt.Errorf("the host can't read the notes of %s", volid)
 	}
-	return *backup.Notes, nil
+	return *backup.Notes, backup.Protected == nil || bool(*backup.Protected), nil
 }
 
 // Shelf reads a guest's backups on a storage, with the retention that a backup on this node has by default. It lists no backups if

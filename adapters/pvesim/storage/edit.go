@@ -67,7 +67,7 @@ func (c *call) define(d Definition) {
 			d.Disabled = value == "1"
 		case "prune-backups":
 			d.PruneBackups = value
-		case "content-dirs", "namespace", "subdir":
+		case "content-dirs", "max-protected-backups", "namespace", "subdir":
 			options := make(map[string]string)
 			maps.Copy(options, d.Options)
 			options[name] = value

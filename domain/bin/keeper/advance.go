@@ -77,6 +77,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 		a.hold(ctx, bin.Step{Why: err.Error()})
 	}
 	k.updateQueue(ctx, a.guest)
+	a.cuePins()
 	a.witness(ctx)
 	return a.guest, err
 }
@@ -103,6 +104,9 @@ func (a *advance) run(ctx context.Context) error {
 
 	for range maxSteps {
 		if err := a.gather(ctx); err != nil {
+			return err
+		}
+		if err := a.strandOwners(ctx, a.look.Guest); err != nil {
 			return err
 		}
 
@@ -253,8 +257,15 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		}
 	case *bin.MarksRemoved:
 		e.Missing, e.Uncovered = a.missingFiles(ctx), a.uncoveredJobs(ctx)
-		if g.Order.SetAside == "" && a.isGoneAtKeep(ctx, e) {
-			return a.record(ctx, &bin.Vanished{})
+		if g.Order.SetAside == "" {
+			seen, isGone := a.lookAtKept(ctx)
+			if isGone {
+				return a.record(ctx, &bin.Vanished{})
+			}
+			if err := a.strandOwners(ctx, &bin.Seen{Observed: seen}); err != nil {
+				return err
+			}
+			e.Identity = bin.IdentityOf(seen)
 		}
 		g, err = write()
 	case *bin.Interrupted, *bin.Failed:

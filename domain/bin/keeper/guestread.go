@@ -181,14 +181,13 @@ func (k *Keeper) ReadGuestBriefly(ctx context.Context, t op.Target) (op.Observed
 	return k.cfg.Host.ReadGuest(ctx, t)
 }
 
-// isGoneAtKeep looks at a kept guest or volume that has no marks, and sets a guest's identity. It is also kept while the host is
-// away, so [bin.Next] doesn't depend on this look.
-func (a *advance) isGoneAtKeep(ctx context.Context, e *bin.MarksRemoved) bool {
+// lookAtKept looks at a kept guest or volume that has no marks. It returns what it has seen of a guest. That is also kept while the
+// host is away, so [bin.Next] doesn't depend on this look.
+func (a *advance) lookAtKept(ctx context.Context) (guest op.Observed, isGone bool) {
 	if a.guest.Order.Target.Guest == nil {
 		seen, _, err := a.request.Survey(ctx, shortHostTimeout)
-		return err == nil && !seen.Found && seen.NodeOnline
+		return op.Observed{}, err == nil && !seen.Found && seen.NodeOnline
 	}
 	seen, err := a.ReadGuestBriefly(ctx, a.guest.Order.Target)
-	e.Identity = bin.IdentityOf(seen)
-	return err == nil && !seen.Found
+	return seen, err == nil && !seen.Found
 }

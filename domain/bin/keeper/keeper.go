@@ -133,8 +133,12 @@ type Config struct {
 	Host     Host
 	// Detacher is optional. Without it, no volume can leave a guest in the recycle bin.
 	Detacher host.Detacher
-	Desk     Desk
-	Clock    journal.Clock
+	// Pins is optional. Without it, the earlier backups of guests in the recycle bin aren't protected.
+	Pins host.PinReader
+	// AllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil. It is required with Pins.
+	AllUpgraded func() error
+	Desk        Desk
+	Clock       journal.Clock
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
@@ -167,6 +171,7 @@ type Keeper struct {
 	cfg       Config
 	busyLanes atomic.Pointer[claim] // see seemsQueued
 	leaving   chan struct{}         // a semaphore: see putInLine
+	pins      pinQueue
 
 	mu         sync.Mutex             // guards what follows
 	guestCache map[string]*guestEntry // by stream
@@ -188,6 +193,7 @@ const noBin = "the recycle bin needs a service user (host.proxmox.user), which t
 func New(cfg Config) *Keeper {
 	return &Keeper{
 		cfg: cfg, leaving: make(chan struct{}, maxLeaving),
+		pins:       pinQueue{record: journal.New(cfg.Store, cfg.Clock, bin.PinJournal()), entries: make(map[int]pinEntry)},
 		guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: cfg.AliveAt},
 	}
 }

@@ -78,7 +78,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		says[0] += ". It stays until you request it again, or keep it"
 		says = append(says, entry.why.Text)
 	case bin.StateLeaving:
-		says = append(says, entry.why.Text)
+		says = append(says, entry.why.Text, k.pinsEndText(ctx, g))
 		if k.cfg.Clock.Now().Before(entry.fencedUntil) {
 			w.ProtectedUntil = entry.fencedUntil // only shown; bin.Next decides by the fences on record
 		}
@@ -90,7 +90,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		if entry.otherMarks {
 			says = append(says, OtherMarksRemain)
 		}
-		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText())
+		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText(), k.pinsEndText(ctx, g))
 	}
 
 	join := func(texts ...string) string {

@@ -15,9 +15,9 @@ var usual = map[string]string{"set_aside": "1f2e3d4c5b6a79880716253443526170", "
 // Digest is a configuration's digest.
 const Digest = "0a0b0c0d0e0f0a0b0c0d0e0f0a0b0c0d0e0f0a0b"
 
-// Classes returns the classes that have a request of their own, which is all but host-call.
+// Classes returns the classes whose outcome writ must prove. That leaves out host-call, and those that pin and unpin backups.
 func Classes() []op.Class {
-	return slices.DeleteFunc(op.Classes(), func(c op.Class) bool { return c.About().CarriesCall })
+	return slices.DeleteFunc(op.Classes(), func(c op.Class) bool { return c.About().CarriesCall || c.About().Reconciled })
 }
 
 // Params returns the required parameters of a class for a target, with values by name.

@@ -131,6 +131,15 @@ func ruleOf(c op.Class, t op.Target) rule {
 		return rule{call: "PUT {node}/storage/{storage}/content/{volume}", benign: true, form: map[string]string{
 			"protected": "1", "notes": "Protected by writ ({stay}): the policy only lets its guest be destroyed with this backup.",
 		}}
+	case t.Volume != "" && c == op.BackupPin:
+		return rule{call: "PUT {node}/storage/{storage}/content/{volume}", benign: true, form: map[string]string{
+			"protected": "1",
+			"notes": "Temporarily protected by writ while guest " + strconv.Itoa(t.Owner()) + " is in the recycle bin. " +
+				"To keep the protection, delete this line.",
+		}}
+	case t.Volume != "" && c == op.BackupUnpin:
+		form := map[string]string{"protected": "0", "notes": ""}
+		return rule{call: "PUT {node}/storage/{storage}/content/{volume}", benign: true, form: form}
 	case t.Disk != "" && c == op.StorageWipe:
 		return rule{
 			call: "PUT {node}/disks/wipedisk", task: "wipedisk",

@@ -159,8 +159,8 @@ func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
 				w.Start()
 				upid := w.Remove(105)
 				r := w.Requests()[0]
-				want := "Backup job nightly goes on while the guest waits, and prunes its older backups on storage local (keep-last=3). To stop that, " +
-					c.advice
+				want := "Backup job nightly goes on while the guest waits, and prunes its older backups on storage local (keep-last=3). " +
+					"Meanwhile writ protects those from before the removal. If writ bin says that it can't, " + c.advice
 				if got := r.Plan.PruneWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], want) {
 					t.Errorf("approvers read %q, want %q", got, want)
 				}

@@ -91,7 +91,7 @@ func (c *Client) newestOp(ctx context.Context, guest string) (ops.OpItem, error)
 		}
 
 		for _, o := range list.Ops {
-			isStepOfBin := o.Class == string(op.GuestSetAside) || o.Class == string(op.GuestKeep)
+			isStepOfBin := op.Class(o.Class).Recycles()
 			isReplaced := o.Status != nil && o.Status.Outcome == request.OutcomeReplaced // its void can be newer than its successor
 			if !isStepOfBin && !isReplaced {
 				return o, nil

@@ -38,6 +38,7 @@ func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 			add(rule.Classes, rule.On)
 			if rule.Undo != "" {
 				add([]op.Class{op.GuestSetAside, op.GuestKeep}, rule.On)
+				add([]op.Class{op.BackupPin, op.BackupUnpin}, gate.On{}) // on any storage, and their rights are optional
 			}
 			if rule.ProtectBackup { // on any storage
 				add([]op.Class{op.BackupProtect}, gate.On{})

@@ -31,10 +31,15 @@ type Member struct {
 	hadCompany bool // another instance was running then
 }
 
+// knowsPins ends the id of each process that can read the ops which pin backups. A new member of the report would be plainer, but
+// older versions would skip such reports, and take this instance for dead.
+const knowsPins = "-pins"
+
 // NewMember returns the member for a process that has just started.
 func NewMember(store eventstore.Store, name string, lease time.Duration, now time.Time) *Member {
 	m := &Member{store: store, reports: journal.NewAppender(store, op.InstancesStream)}
-	m.view.Store(&View{own: op.InstanceReported{Instance: name, Process: rand.Text()}, lease: lease, began: now, readAt: now})
+	own := op.InstanceReported{Instance: name, Process: rand.Text() + knowsPins}
+	m.view.Store(&View{own: own, lease: lease, began: now, readAt: now})
 	return m
 }
 

@@ -46,6 +46,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks, Rollbacks: s.rollbacks, LateCalls: s.lateCallsByOrder,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.promptEngine(), Host: s.Host,
 		Requests: requests.New(s.views.of(requests.View{}), s.Store), OnGuest: ops.OnGuest, Detacher: s.Host,
+		Pins: s.Host, AllUpgraded: s.instances.checkAllUpgraded,
 		AwaitRequests: s.views.of(requests.View{}).WaitCaughtUp,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.views.of(guests.View{}), s.Store).Streams(ctx, clock.System{}.Now())
@@ -66,6 +67,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		s.Desk.TakeUpKept(ctx)
 		_ = s.Desk.SettleRestore(ctx) // look.restore lists a failure
 	})
+	w.every(request.ReconcileEvery, s.Desk.TendPins)
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
 		err := s.Desk.Reconcile(ctx)
 		if err != nil && cmp.Or(s.views.of(requests.View{}).Lag().Behind(), s.views.of(guests.View{}).Lag().Behind()) != nil {

@@ -144,10 +144,9 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 
 	short := make(map[op.Class]bool) // classes that can't run
 	for _, l := range lacks {
-		if l.Must && !l.WithToken {
-			for _, c := range l.Concerned(dr.classes) {
-				short[c] = true
-			}
+		for _, c := range l.Concerned(dr.classes) {
+			isEssential := l.Must || c.About().Reconciled // such a class is optional as a whole
+			short[c] = short[c] || (isEssential && !l.WithToken)
 		}
 	}
 

@@ -1,0 +1,41 @@
+package host
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A PinReader reads what the recycle bin needs to protect its guests' earlier backups.
+type PinReader interface {
+	// CheckPinRights returns why writ can't pin backups, or nil.
+	CheckPinRights(ctx context.Context) error
+	// BackupPlaces returns all places that can hold backups.
+	BackupPlaces(ctx context.Context) ([]BackupPlace, error)
+	// ListBackups lists a VMID's backups in a place, or all of them if the VMID is 0. A place that no longer exists has none.
+	ListBackups(ctx context.Context, at BackupPlace, vmid int) (BackupList, error)
+	// HasPinLine reports whether a backup's notes have the line of this installation's pin.
+	HasPinLine(ctx context.Context, backup op.Target) (bool, error)
+}
+
+// A BackupPlace is a storage on a node. If the storage is shared, any other node will do.
+type BackupPlace struct {
+	Node    string `json:"node"`
+	Storage string `json:"storage"`
+}
+
+// A BackupList has the backups in one place, the newest first.
+type BackupList struct {
+	Backups []ListedBackup
+	// MaxProtected is how many backups of a guest can be protected there; negative if there is no limit.
+	MaxProtected int
+}
+
+// A ListedBackup is a row of a BackupList.
+type ListedBackup struct {
+	Target    op.Target
+	Guest     op.Guest
+	Began     time.Time // by the clock of the node that made it
+	Protected bool
+}
