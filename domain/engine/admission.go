@@ -94,7 +94,9 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	}
 
 	// This wait can be long, so suspensions and fences are checked after it.
-	lock, blocked := e.targets.LockInGroup(t.Context(), c.Key, turnOf(l.job.Intent()), groupOf(l.job.Intent()))
+	ctx, cancel := l.whileWanted(t)
+	defer cancel()
+	lock, blocked := e.targets.LockInGroup(ctx, c.Key, turnOf(l.job.Intent()), groupOf(l.job.Intent()))
 	if err := e.suspension.Suspended(); err != nil && lock != nil {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}

@@ -14,11 +14,16 @@ import (
 //
 //nolint:contextcheck // waiting for a target is bounded by the term, not by the caller
 func (e *Engine) carryOut(ctx context.Context, l *liveJob, cmd job.Command) (res job.Result, killed bool) {
+	done := e.yieldTurnDuring(l, cmd)
+	defer done()
+
 	// Waiting is separate from work, which needs a much larger stack. After a crash, thousands of jobs can
 	// wait for hours.
 	switch c := cmd.(type) {
 	case job.LockTarget:
 		return e.lockTarget(l, c), false
+	case job.TakeTurn:
+		return e.takeTurn(l, c), false
 	case job.Pause:
 		return e.pause(ctx, l, c)
 	}
@@ -38,7 +43,7 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		return job.LateNoesRead{Noes: noes, Err: err}
 
 	case job.ReadPolicy:
-		if l.job.Claimed() {
+		if l.job.Claimed() && !c.Last {
 			l.beginSecondLook()
 		}
 		return e.readPolicy(ctx)
@@ -87,7 +92,10 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 	case job.Launch:
 		done := e.launch(l, c)
 		l.launchErr = done.Err
-		l.target.LeaveGroup() // a restore's task can take hours
+		if !done.LedgerSilent { // otherwise the job may try again
+			l.turn.End()
+			l.target.LeaveGroup() // a restore's task can take hours
+		}
 		return done
 
 	case job.AskTask:
@@ -231,91 +239,4 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 		return job.HostObserved{NoExecutor: true, Err: err}
 	}
 	return job.HostObserved{Seen: seen, Request: req, Credential: credential, Err: err}
-}
-
-// launch sends the request. The outcome of a canceled request is unknown, so only the adapter's own timeout and the end of
-// Stop's grace end it early.
-func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
-	if why := e.obstacleToLaunch(c); why.Exists() {
-		return job.LaunchDone{NotSent: why.String()}
-	}
-
-	x := e.cfg.Executors[c.Announced.Class]
-	if x == nil {
-		return job.LaunchDone{Err: host.Definite(host.ErrClassNotSupported)}
-	}
-
-	ctx := e.withLastLook(l.traceContext(e.running), l)
-	launched := make(chan job.LaunchDone, 1)
-	announced := *l.job // a copy, because the job moves on if the engine is killed
-	go func() {
-		var done job.LaunchDone
-		c.Attempt.BeforeSend = func(ctx context.Context) (err error) {
-			done.NodeTime, err = e.recheck(ctx, announced, c)
-			return err
-		}
-		done.UPID, done.Err = x.Launch(ctx, c.Attempt, c.Announced)
-		launched <- done
-	}()
-
-	select {
-	case done := <-launched:
-		if host.IsOtherCopy(done.Err) {
-			e.elector.ReportOtherCopy(c.Epoch, done.Err)
-		}
-		e.reportLaunch(c.Attempt)
-		return done
-	case <-e.running.Done():
-		// The adapter may still be revoking its token at a silent host, which Stop can't wait for. This is the same as a crash: the error
-		// is ambiguous, so the op stays launching, and the next leader fences it before it draws any conclusion.
-		return job.LaunchDone{Err: errors.New("the service stopped before the host answered")}
-	}
-}
-
-func (e *Engine) obstacleToLaunch(c job.Launch) op.Obstacle {
-	// The host may have dropped this op's credential (recovery_tokens.go). This check comes first, because a comparison suspends
-	// launching before it counts as done.
-	if c.FromBin && !e.detector.ComparedWithHost(comparedWithin) {
-		return op.Because("the host has not confirmed lately that this ledger is the newest copy")
-	}
-	return e.elector.ObstacleToSending(c.Epoch)
-}
-
-// recheck repeats the checks before a launch if a delegate has let them go stale. It returns job.LaunchDone's NodeTime.
-func (e *Engine) recheck(ctx context.Context, announced job.Job, c job.Launch) (int64, error) {
-	if !announced.LookIsStale(e.detector.Now()) {
-		return 0, nil
-	}
-
-	l := newLiveJob(&announced)
-	nodeTime, err := job.Recheck(announced, e.detector.Now, func(cmd job.Command) job.Result {
-		res, _ := e.carryOut(ctx, l, cmd) // after a kill, the nil result ends the look
-		return res
-	})
-	if err != nil {
-		return 0, err
-	}
-
-	// Last, because another instance may have taken over during the look.
-	if why := e.obstacleToLaunch(c); why.Exists() { //nolint:contextcheck // it has its own timeout
-		return 0, &host.WithheldError{Why: why.String()}
-	}
-	return nodeTime, nil
-}
-
-func (e *Engine) reportLaunch(a host.Attempt) {
-	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
-	defer cancel()
-
-	var err error
-	if e.cfg.Launched != nil {
-		err = e.cfg.Launched(ctx, a.Intent)
-	}
-	if e.cfg.OpLaunched != nil {
-		err = errors.Join(err, e.cfg.OpLaunched(ctx, a.Nonce, a.Intent))
-	}
-
-	if err != nil {
-		e.cfg.Log.Warn("can't update the clients' records after a launch", "class", a.Intent.Class, "err", err)
-	}
 }

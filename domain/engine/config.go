@@ -71,6 +71,8 @@ type Config struct {
 	Queue         int           // maximum number of claimed ops that haven't ended; 0 means 1024
 	Parallel      int           // maximum number of ops that run at a time; 0 means 64
 	AppendTimeout time.Duration // 0 means 10 s
+	// MakesTokens means that each launch makes a token, which the host does one at a time. Ops then take turns.
+	MakesTokens bool
 
 	// Lease is how long the leader must be silent before this instance takes over. 0 means that no other
 	// instance can use the store, so this one takes over at once.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
+	"github.com/writ-pve/writ/domain/engine/internal/turns"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/journal"
@@ -19,6 +20,7 @@ import (
 type Engine struct {
 	cfg        Config
 	targets    *targetlock.Table
+	turns      turns.Queue
 	suspension *leader.Suspension
 	detector   *leader.Detector
 	elector    *leader.Elector
@@ -94,7 +96,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 //  2. gate: check the signatures, the role and its scope.
 //  3. claim: append OpStarted, which only one caller can do.
 //  4. target lock: wait for the other ops on the target.
-//  5. second look: read policy and target again, and compare the target with what was signed.
+//  5. second look: read policy and target again, and compare the target with what was signed. Before its last read, the op waits
+//     for its turn.
 //  6. announce: append OpLaunching, with the exact call.
 //  7. launch: send that call, once.
 //  8. running: append OpTaskRunning, with the host's task.
@@ -113,6 +116,7 @@ func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answe
 	l.job.Resumable = e.cfg.Pending != nil
 	l.job.MayWait = e.cfg.Waits != nil
 	l.job.ReadsLateNoes = true
+	l.job.TakesTurns = e.cfg.MakesTokens
 
 	begun := e.beginJob()
 	if !begun {

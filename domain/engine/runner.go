@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
+	"github.com/writ-pve/writ/domain/engine/internal/turns"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -24,9 +25,13 @@ type liveJob struct {
 
 	queued     bool             // has a place in the queue of claimed ops
 	target     *targetlock.Lock // or a place in the queue for it
+	turn       *turns.Turn      // the last one that the job has had, or nil
 	heldOp     op.Nonce         // see recovery.hold
 	unanswered bool             // the host didn't answer the last question
 	launchErr  error            // of the request, if this job has tried to send it
+
+	voided     context.Context //nolint:containedctx // ends when this instance has voided the op
+	noteVoided context.CancelFunc
 
 	doubt   job.Doubt // what the job's commands have shown
 	heardAt time.Time // when the job last had no unanswered question
@@ -40,7 +45,9 @@ type liveJob struct {
 }
 
 func newLiveJob(j *job.Job) *liveJob {
-	return &liveJob{job: j, accepted: make(chan struct{}), done: make(chan struct{})}
+	l := &liveJob{job: j, accepted: make(chan struct{}), done: make(chan struct{})}
+	l.voided, l.noteVoided = context.WithCancel(context.Background())
+	return l
 }
 
 // run carries out a job's commands until it is over, or the engine is killed. Then the op stays in flight on
@@ -179,6 +186,7 @@ func (e *Engine) accept(l *liveJob) {
 // endJob releases everything that a job held, and wakes the waiters.
 func (e *Engine) endJob(l *liveJob) {
 	o := l.job.Op()
+	l.turn.End()
 
 	e.mu.Lock()
 	if l.queued {

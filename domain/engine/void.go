@@ -77,6 +77,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", journal.FitName(by))
 			a := job.AnswerFor(&after)
 			e.recovery.noteFence(&after)
+			e.noteVoided(n)
 			if left != "" {
 				a.Detail += ". " + left
 			}

@@ -41,6 +41,11 @@ type Attempt struct {
 	Caller Caller
 	// Delegate, if set, sends the announced request.
 	Delegate Delegate
+	// AfterToken, if set, runs once the credential is ready. It may take long. After an error, nothing is sent.
+	AfterToken func(context.Context) error
+	// OnLeaving, if set, runs right before the request is sent, and before it is handed to the Delegate. It returns at once. After an
+	// error, nothing is sent.
+	OnLeaving func() error
 	// BeforeSend, if set, runs when the Delegate calls Handover.Send. After an error, nothing is sent. Launch waits for it to return.
 	BeforeSend func(context.Context) error
 	// Sender is only used without a Delegate.

@@ -24,7 +24,7 @@ type Handover struct {
 	Send func(ctx context.Context) (upid string, err error)
 }
 
-// A WithheldError means that the request was never offered to the host, because the Delegate or Attempt.BeforeSend held it back.
+// A WithheldError means that the request was never offered to the host, because the Delegate or a check of the Attempt held it back.
 // It only counts if Launch marks it as [Unreached].
 type WithheldError struct {
 	Why     string

@@ -113,6 +113,13 @@ func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.
 		return "", fmt.Errorf("prepare the launch: %w", err)
 	}
 
+	if err := afterToken(ctx, a); err != nil {
+		return "", err
+	}
+	if err := onLeaving(a); err != nil {
+		return "", host.Unreached(err)
+	}
+
 	upid, err := a.Caller.Send(ctx, announced.Request)
 	if err != nil || upid == "" {
 		return "", err

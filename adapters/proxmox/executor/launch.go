@@ -101,9 +101,16 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 func (x *executor) openAndSend(
 	ctx context.Context, a host.Attempt, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger,
 ) (upid string, err error) {
+	if err := afterToken(ctx, a); err != nil {
+		if p != nil {
+			p.discard(ctx)
+		}
+		return "", err
+	}
+
 	var isOpen bool
 	var unready error
-	to := delegation{delegate: delegateOf(a), check: a.BeforeSend}
+	to := delegation{delegate: delegateOf(a), check: a.BeforeSend, leave: func() error { return onLeaving(a) }}
 	to.prepare = func(ctx context.Context) error {
 		if inBin(t) {
 			unready = x.host.openBin(ctx, t, p)
@@ -137,6 +144,25 @@ func (x *executor) openAndSend(
 		x.host.closeBin(ctx, t, log)
 	}
 	return "", cmp.Or(unready, err) // unready says whether the guest gets another attempt
+}
+
+// afterToken runs the attempt's check of that name. Its error means that nothing was sent.
+func afterToken(ctx context.Context, a host.Attempt) error {
+	if a.AfterToken == nil {
+		return nil
+	}
+	if err := a.AfterToken(ctx); err != nil {
+		return host.Unreached(err)
+	}
+	return nil
+}
+
+// onLeaving runs the attempt's check of that name.
+func onLeaving(a host.Attempt) error {
+	if a.OnLeaving == nil {
+		return nil
+	}
+	return a.OnLeaving()
 }
 
 // stayedOff returns an error if a guest was started that had to stay off until its destroy. The host doesn't destroy a running
@@ -241,6 +267,10 @@ func (x *executor) send(
 
 // deliver sends a mutation, once, and returns the body of the host's answer. An ordinary destroy leaves writ here.
 func (x *executor) deliver(ctx context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
+	if err := to.leave(); err != nil {
+		return nil, withheld(m, err)
+	}
+
 	if to.delegate != nil {
 		return x.sendThroughDelegate(ctx, to, t, m, as)
 	}

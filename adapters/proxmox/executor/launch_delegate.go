@@ -16,6 +16,7 @@ type delegation struct {
 	delegate host.Delegate               // nil: writ sends the request itself
 	check    func(context.Context) error // see host.Attempt.BeforeSend
 	prepare  func(context.Context) error
+	leave    func() error // see host.Attempt.OnLeaving
 }
 
 func delegateOf(a host.Attempt) host.Delegate {
@@ -189,6 +190,9 @@ func (d delegation) beforeSend(ctx, caller context.Context, m api.Mutation) erro
 
 	if err := d.prepare(ctx); err != nil {
 		return api.NotSent(m, err)
+	}
+	if err := d.leave(); err != nil {
+		return withheld(m, err)
 	}
 	return nil
 }

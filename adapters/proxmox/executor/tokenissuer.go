@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -41,7 +42,7 @@ type tokenIssuer struct {
 	comment string // of the token; set by makeToken
 	log     *slog.Logger
 
-	nodeTime   time.Time // before the token's turn; set by makeToken
+	nodeTime   time.Time // before the token's creation; set by checkClock
 	nodeTimeAt time.Time // when that answer arrived
 	rereadAt   time.Time // by the node's clock; zero unless recheck has read the target
 }
@@ -63,11 +64,18 @@ func (p *tokenIssuer) issue(ctx context.Context) (*api.Credential, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.host.Lease)
 	defer cancel()
 
-	// If one of the first three steps fails, the host has nothing of this attempt.
-	if err := p.checkNode(ctx); err != nil {
+	// If one of the first three steps fails, the host has nothing of this attempt. Reads run side by side, because other ops are waiting
+	// for this one's turn.
+	var tokens []access.TokenInfo
+	err := inventory.Together(
+		func() error { return p.checkNode(ctx) },
+		func() (err error) { tokens, err = p.listTokens(ctx); return err },
+		func() error { return p.checkClock(ctx) },
+	)
+	if err != nil {
 		return nil, host.Definite(err)
 	}
-	if err := p.checkRegister(ctx); err != nil {
+	if err := p.checkRegister(ctx, tokens); err != nil {
 		if host.IsOtherCopy(err) {
 			return nil, err
 		}
@@ -105,22 +113,21 @@ func (p *tokenIssuer) checkNode(ctx context.Context) error {
 	return nil
 }
 
+// listTokens lists the tokens that checkRegister needs.
+func (p *tokenIssuer) listTokens(ctx context.Context) ([]access.TokenInfo, error) {
+	if p.attempt.Class == op.GuestSetAside && p.number == 1 {
+		// The nonce is new and random. Only a clone of this process can share it, and makeToken detects that clone's token.
+		return nil, nil
+	}
+	return p.host.List(ctx, p.at)
+}
+
 // checkRegister compares the host's tokens of this nonce with the ledger. A token that the ledger hasn't announced is
 // another copy's.
 //
 // An announced token may be missing, if the launch failed before it was made. A tombstone then takes its name, so that
 // a copy of the ledger that doesn't know the attempt can't use it.
-func (p *tokenIssuer) checkRegister(ctx context.Context) error {
-	if p.attempt.Class == op.GuestSetAside && p.number == 1 {
-		// The nonce is new and random. Only a clone of this process can share it, and makeToken detects that clone's token.
-		return nil
-	}
-
-	list, err := p.host.List(ctx, p.at)
-	if err != nil {
-		return err
-	}
-
+func (p *tokenIssuer) checkRegister(ctx context.Context, list []access.TokenInfo) error {
 	missing := make(map[int]bool)
 	for _, n := range p.earlier {
 		missing[n] = true
@@ -158,11 +165,11 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 // (host.Register).
 const maxLaunchDelay = 30 * time.Minute
 
-// makeToken makes the attempt's token. If several copies of the ledger try, only one succeeds.
-func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
+// checkClock reads the node's time. The token's lease counts from that, so a sleep of this machine after the read leaves a dead token.
+func (p *tokenIssuer) checkClock(ctx context.Context) error {
 	now, err := p.host.NodeTime(host.WithLook(ctx, p.attempt.recheck), p.attempt.Node)
 	if err != nil {
-		return "", host.Definite(err)
+		return err
 	}
 	p.nodeTime = now
 	p.nodeTimeAt = time.Now()
@@ -170,20 +177,23 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	// This machine may have slept since the launch began, and its clock may be wrong. Meanwhile the host may have
 	// forgotten the attempt's tombstone, so that its name is free.
 	if late := now.Sub(p.expires); late > maxLaunchDelay {
-		return "", host.Definite(
-			fmt.Errorf("by the clock of node %s this attempt's launch deadline passed %s ago: "+
-				"this machine was suspended, or a clock is wrong",
-				p.attempt.Node, late.Round(time.Second)))
+		return fmt.Errorf("by the clock of node %s this attempt's launch deadline passed %s ago: "+
+			"this machine was suspended, or a clock is wrong",
+			p.attempt.Node, late.Round(time.Second))
 	}
+	return nil
+}
 
+// makeToken makes the attempt's token. If several copies of the ledger try, only one succeeds.
+func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	// The random part distinguishes our token from that of a copy of this process with the same op id, as a running
 	// virtual machine can be cloned.
 	var launch [8]byte
 	_, _ = rand.Read(launch[:]) // never fails
 	p.comment = fmt.Sprintf("writ op=%s attempt=%d %s launch=%s %s", p.opID, p.number, p.what,
-		hex.EncodeToString(launch[:]), access.ClockNote(now))
+		hex.EncodeToString(launch[:]), access.ClockNote(p.nodeTime))
 
-	secret, err := p.host.Make(ctx, p.at, p.by, now.Add(p.host.Lease).Unix(), p.comment)
+	secret, err := p.host.Make(ctx, p.at, p.by, p.nodeTime.Add(p.host.Lease).Unix(), p.comment)
 	switch {
 	case err == nil:
 		return secret, nil
@@ -282,12 +292,12 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 		}
 	}
 
+	var checks []func() error
 	for _, r := range p.by.Rights {
-		if err := p.checkRight(ctx, r); err != nil {
-			return err
-		}
+		checks = append(checks, func() error { return p.checkRight(ctx, r) })
 	}
-	return p.recheck(ctx)
+	checks = append(checks, func() error { return p.recheck(ctx) })
+	return inventory.Together(checks...)
 }
 
 // recheck compares the target once more after the wait for the token, and notes when that read began. That time is never ahead of

@@ -231,7 +231,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		if by.Page {
 			return t, nil // the page shows the task's progress
 		}
-		if by.Shared != nil && takesTurns(t.Order) {
+		if by.Shared != nil && queuesOnStorage(t.Order) {
 			return t, nil // a keep only stops the deletions that are on record, so the rest of the prune must not wait for this one
 		}
 		t = d.awaitBriefly(ctx, t.Order) // programs expect the host's refusals at once

@@ -136,7 +136,7 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 	needsReason := busy && p.delay == nil && age >= slowAfter && pending.by.Client != ""
 
 	switch {
-	case needsReason && pending.queued:
+	case needsReason && pending.queued && queuesOnStorage(o):
 		return d.recordDelay(ctx, pending, client.AwaitsTurn)
 	case needsReason:
 		return d.recordDelay(ctx, pending, "Proxmox VE is slow to answer, or other calls come first")

@@ -20,7 +20,9 @@ type (
 	ReadOp struct{ Nonce op.Nonce }
 
 	// ReadPolicy reads the policy in force, if it is the newest on record. Answer: PolicyRead.
-	ReadPolicy struct{}
+	ReadPolicy struct {
+		Last bool // the read ends a look, instead of beginning one
+	}
 
 	// ReadStanding reads the record of a standing order. Answer: StandingRead.
 	ReadStanding struct{ Order op.Nonce }
@@ -70,6 +72,13 @@ type (
 		Key        string
 		Epoch      uint64 // under which the op was claimed
 		Recovering bool   // doesn't count towards the limit of concurrent ops
+	}
+
+	// TakeTurn waits until the op may take its last look and get its token. The turn lasts until the call leaves, or the job pauses or
+	// surveys again before its announcement. Answer: TurnTaken.
+	TakeTurn struct {
+		Node  string // that will get the call
+		Epoch uint64 // under which the op was claimed
 	}
 
 	// Observe reads the target and composes the request for it. Answer: HostObserved.
@@ -147,6 +156,7 @@ func (RecordRefusal) command()   {}
 func (Reserve) command()         {}
 func (Append) command()          {}
 func (LockTarget) command()      {}
+func (TakeTurn) command()        {}
 func (Observe) command()         {}
 func (Launch) command()          {}
 func (AskTask) command()         {}
@@ -236,6 +246,11 @@ type (
 		Blocked  string
 		NotNow   string
 	}
+	// TurnTaken means that the op has its turn, unless NotNow says why it gets none.
+	TurnTaken struct {
+		Waited bool
+		NotNow string
+	}
 	// HostObserved has NoExecutor set if this service can't carry out the class, or not on this target, for
 	// the reason in Err. Err alone means that the host could not be asked, or that no request can be composed.
 	HostObserved struct {
@@ -252,6 +267,8 @@ type (
 		UPID    string
 		Err     error
 		NotSent string
+		// LedgerSilent means that NotSent is only about a read of the ledger that has failed.
+		LedgerSilent bool
 		// NodeTime is when Recheck last looked at the target, by its node's clock; 0 if it didn't.
 		NodeTime int64
 	}
@@ -307,6 +324,7 @@ func (RefusalRecorded) result() {}
 func (Reserved) result()        {}
 func (AppendDone) result()      {}
 func (TargetLocked) result()    {}
+func (TurnTaken) result()       {}
 func (HostObserved) result()    {}
 func (LaunchDone) result()      {}
 func (TaskAsked) result()       {}

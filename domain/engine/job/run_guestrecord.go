@@ -161,7 +161,7 @@ func (j *Job) readNewWaits() Command {
 func (j *Job) onNewWaits(now time.Time, in NewWaitsRead) Command {
 	switch {
 	case in.Err != nil:
-		return j.interrupted(now, "writ can't confirm right before launch that no guest has begun to wait: "+in.Err.Error())
+		return j.heldUp(now, "writ can't confirm right before launch that no guest has begun to wait: "+in.Err.Error())
 	case in.Name != "":
 		return j.interrupted(now, in.Name+" has just begun to wait for the day of a request")
 	}

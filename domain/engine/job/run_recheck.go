@@ -8,11 +8,11 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Recheck repeats the second look on a copy of a job that is launching. It records and sends nothing: read only gets reads and pauses.
+// Recheck repeats the second look. Call it on a copy of a job that is launching. It records and sends nothing: read only gets reads and pauses.
 // It returns the time of its last look by the node's clock, or a *host.WithheldError if the request must not be sent.
 //
 // That time isn't recorded. So after a crash, recovery measures the delay of the task from the announced look.
-func Recheck(j Job, now func() time.Time, read func(Command) Result) (nodeTime int64, _ error) {
+func (j *Job) Recheck(now func() time.Time, read func(Command) Result) (nodeTime int64, _ error) {
 	j.sub.BatchBegan = time.Time{} // share no old reads
 	j.run.lookTries = 0
 
@@ -37,7 +37,7 @@ func Recheck(j Job, now func() time.Time, read func(Command) Result) (nodeTime i
 func (j *Job) onRechecked(now time.Time, in HostObserved) Command {
 	if l := j.op.Launching; in.Request != l.Request || !slices.Equal(in.Seen.Volumes, l.Observed.Volumes) {
 		return j.fail(now, op.KindPrecondition, op.EffectNone,
-			"target: its node, state or disks changed while the executor was working; nothing was sent", nil)
+			"target: its node, state or disks changed after its announcement; nothing was sent", nil)
 	}
 	return j.announced(now)
 }

@@ -64,6 +64,8 @@ func waitsFor(cmd Command) string {
 	switch c := cmd.(type) {
 	case LockTarget:
 		return "another op on the same target"
+	case TakeTurn:
+		return "its turn, because other ops come first"
 	case FindTasks:
 		return "the host's list of tasks"
 	case TakeTask:

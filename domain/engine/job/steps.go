@@ -34,13 +34,16 @@ var steps = [...]step{
 	phaseLookGuestRecord: on("second look", (*Job).onLookGuestRecord),
 	phaseLookFacts:       on("second look", (*Job).onLookFacts),
 	phaseLookBackup:      on("second look", (*Job).onLookBackup),
-	phaseLookTarget:      on("second look", (*Job).onObserved),
+	phaseLookTarget:      on("second look", (*Job).onObserved),   // twice: the survey, and the last look
+	phaseTurn:            on("second look", (*Job).onTurn),       // between those two
+	phaseLastPolicy:      on("second look", (*Job).onLastPolicy), // has the policy just changed?
 
 	// State launching: OpLaunching announces the call. Then the call is sent, once.
 	phaseAnnounce:     onceDurable("announce", (*Job).onAnnouncementRecorded),
 	phaseReread:       on("announce", (*Job).onReread),       // if the append took several tries
 	phaseNewWaits:     on("announce", (*Job).onNewWaits),     // has a guest just entered the recycle bin?
 	phaseLastStanding: on("announce", (*Job).onLastStanding), // was the standing order just voided or frozen?
+	phaseHeldUp:       on("announce", (*Job).onHeldUp),       // if the ledger has delayed an op that had queued
 	phaseLaunch:       on("launch", (*Job).onLaunch),
 
 	// State task-running: OpTaskRunning names the host's task. When that has ended, the target shows its effect.
@@ -115,10 +118,13 @@ const (
 	phaseLookFacts
 	phaseLookBackup
 	phaseLookTarget
+	phaseTurn
+	phaseLastPolicy
 	phaseAnnounce
 	phaseReread
 	phaseNewWaits
 	phaseLastStanding
+	phaseHeldUp
 	phaseLaunch
 	phaseRunning
 	phaseFollow

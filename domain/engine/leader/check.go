@@ -9,6 +9,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
+// FieldLedger marks an obstacle that ends when the ledger answers again.
+const FieldLedger = "ledger"
+
 // ObstacleToSending returns why an announced request must not be sent; empty if it may be.
 //
 // Another instance may take over right after this check. It then finds the announced op and fences it. Either
@@ -27,6 +30,9 @@ func (e *Elector) ObstacleToSending(epoch uint64) op.Obstacle {
 
 	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 	defer cancel()
+	if e.hasLeaseRunOut(t) { // after an outage of the ledger, the next regular heartbeat can be seconds away
+		_, _ = e.renewLease(ctx, t) // if that fails, ObstacleToLeaving stops the request
+	}
 	err := t.Holds(ctx)
 
 	var superseded *SupersededError
@@ -35,7 +41,7 @@ func (e *Elector) ObstacleToSending(epoch uint64) op.Obstacle {
 		t.end() // wakes keepLeading, which would otherwise notice only at its next check
 		return op.Because("another instance launches: " + err.Error())
 	case err != nil:
-		return op.Because("it isn't known whether this instance still leads: " + journal.FitText(err.Error()))
+		return op.Obstacle{Field: FieldLedger, Text: "it isn't known whether this instance still leads: " + journal.FitText(err.Error())}
 	}
 	return op.Obstacle{}
 }

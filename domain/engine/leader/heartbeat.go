@@ -135,10 +135,11 @@ func (e *Elector) keepLeading(t *Term) *SupersededError {
 
 		now := e.cfg.Clock.Now()
 		due := e.cfg.Lease > 0 && now.Sub(sent).Abs() > e.cfg.Lease/2
-		if due && err == nil && !e.givesWay(e.cfg.Identity.Instance) && e.owesHeartbeat(t) {
-			if err := e.sendHeartbeat(e.stopping, t, false); err == nil {
+		if due && err == nil {
+			switch wasSent, err := e.renewLease(e.stopping, t); {
+			case wasSent:
 				sent = now
-			} else if e.stopping.Err() == nil {
+			case err != nil && e.stopping.Err() == nil:
 				e.cfg.Log.Warn("no heartbeat could be sent; another instance may take over", "err", err)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
@@ -19,6 +20,8 @@ type Lead struct {
 	epoch   uint64
 	// successor is the newest successor that this instance knows of, if any.
 	successor atomic.Pointer[SupersededError]
+	// renewed is when the lease last started. No standby counts it from an earlier time.
+	renewed atomic.Pointer[time.Time]
 }
 
 // TakeOver makes this instance the leader, whichever led before. After an error it may be called again.
@@ -52,17 +55,22 @@ func takeOver(
 	ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock,
 	checkEpoch func(newest uint64) error,
 ) (*Lead, error) {
+	var began time.Time
 	j := journal.NewAppender(store, op.AgentStream(identity.Site.Agent))
 	revision, err := j.Append(ctx, identity.Site.Agent, op.TypeTookOver, func(revision uint64) ([]byte, error) {
 		if err := checkEpoch(revision); err != nil {
 			return nil, err
 		}
-		return op.Marshal(op.TookOver{Agent: identity.Site.Agent, Instance: identity.Instance, Epoch: revision + 1, At: clock.Now().UTC()})
+		began = clock.Now()
+		return op.Marshal(op.TookOver{Agent: identity.Site.Agent, Instance: identity.Instance, Epoch: revision + 1, At: began.UTC()})
 	})
 	if err != nil {
 		return nil, fmt.Errorf("take over as %s: %w", identity.Instance, err)
 	}
-	return &Lead{journal: j, epoch: revision + 1}, nil
+
+	lead := &Lead{journal: j, epoch: revision + 1}
+	lead.renewed.Store(&began)
+	return lead, nil
 }
 
 // Epoch grows with every takeover.

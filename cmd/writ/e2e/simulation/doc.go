@@ -7,7 +7,8 @@
 //
 //   - Played histories (sim_test.go) only have ops of class guest-destroy. The host and the adapter's
 //     exchanges with it are simulated one by one (host_test.go, executor_test.go, fence_test.go). Only these
-//     histories clone machines, or leave children of killed workers running.
+//     histories clone machines, or leave children of killed workers running. Some have a batch that queues for slow tokens
+//     (burst_test.go).
 //   - Carried histories (carried_test.go) have ops of every class. The real adapter sends its HTTP requests
 //     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim). The executor of a
 //     program that embeds writ sends some of the announced calls. The usual node is lost and returns, and another
@@ -51,6 +52,7 @@
 //     people settled that one as unknown.
 //   - OpSucceeded is recorded only after the guest is gone. OpFailed without effect is recorded only once
 //     nothing of the attempt can act any more, and stays true until the end of the history.
+//   - A process sends at most five calls of a batch after the key that signed it was revoked.
 //   - Each claim holds exactly what an authorized person signed.
 //   - In each stream, revisions, hash chain, events, attempts and times are in order.
 //

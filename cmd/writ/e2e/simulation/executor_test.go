@@ -123,7 +123,7 @@ func (x executor) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (
 	x.by.launched[l.OpID] = true
 	sent := x.by.sim.launching(x.by, l)
 	if x.by.sim.host.shared {
-		return x.send(ctx, sent, nil, l)
+		return x.leave(ctx, a, sent, nil, l)
 	}
 	bounded, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
@@ -138,11 +138,24 @@ func (x executor) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (
 		_, _ = x.retire(context.WithoutCancel(ctx), l, t.comment)
 		return "", host.Definite(err)
 	}
-	upid, err := x.send(ctx, sent, t, l)
+	upid, err := x.leave(ctx, a, sent, t, l)
 	if host.IsDefinite(err) {
 		_, _ = x.retire(context.WithoutCancel(ctx), l, t.comment)
 	}
 	return upid, err
+}
+
+// leave sends the request, unless the engine's last checks hold it back.
+func (x executor) leave(ctx context.Context, a host.Attempt, sent *sent, t *token, l *op.Launching) (string, error) {
+	if err := a.AfterToken(ctx); err != nil {
+		return "", host.Unreached(err)
+	}
+	if err := a.OnLeaving(); err != nil {
+		return "", host.Unreached(err)
+	}
+
+	x.by.sim.countLeaving(x.by, l)
+	return x.send(ctx, sent, t, l)
 }
 
 // prepare compares the host's tokens of this nonce with the ledger, and makes the attempt's token.
@@ -188,6 +201,9 @@ func (x executor) prepare(ctx context.Context, a host.Attempt, l *op.Launching) 
 		if exists {
 			return nil, &host.OtherCopyError{Why: "token " + name + " came into being meanwhile"}
 		}
+	}
+	if err := x.awaitToken(ctx, l); err != nil {
+		return nil, host.Definite(err)
 	}
 	return x.make(ctx, l)
 }

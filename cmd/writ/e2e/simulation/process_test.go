@@ -152,6 +152,10 @@ func (s *sim) rise(i *instance) {
 		RollbackDetection: guard,
 		Pending:           p.pending,
 	}
+	cfg.MakesTokens = s.world != nil || !s.host.shared
+	if s.burst != nil {
+		cfg.Parallel, cfg.Queue = 2*burstSize, 2*burstSize
+	}
 	if !s.alone {
 		cfg.Lease = s.lease
 	}

@@ -47,6 +47,7 @@ type sim struct {
 	calls     sync.WaitGroup
 	verbose   io.Writer
 
+	burst    *burst    // nil in most histories
 	world    *world    // the cluster of a carried history; nil otherwise
 	requests *requests // nil unless people request ops in this history
 
@@ -88,6 +89,7 @@ func play(seed uint64, verbose io.Writer) *sim {
 	s.populate()
 	s.after(8*time.Second, s.people)
 	s.after(15*time.Second, s.fate)
+	s.planBurst()
 	if s.copying != noCopies {
 		s.after(r.between(2*time.Minute, 5*time.Minute), s.copyLedger)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/client"
@@ -99,8 +100,9 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Started:           s.Host.Started,
 		FindBackup:        s.Host.FindBackup,
 		RollbackDetection: rollbackChecks{s}.detection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
-		GivesWay: s.instances.givesWay,
-		Timing:   pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
+		MakesTokens: s.Host.Mode() == access.ModeAttempt,
+		GivesWay:    s.instances.givesWay,
+		Timing:      pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})
 	if err != nil {
 		return err

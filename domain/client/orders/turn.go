@@ -1,0 +1,84 @@
+package orders
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An op that is counted under a standing order must begin within gate.LaunchWithin, and the desk for requests doesn't let a draft queue
+// for long either. So the calls of a large batch wait here, before any of those times begins, and each is judged by the standing orders
+// as they are at its turn.
+
+const (
+	// callsAtOnce is how many calls of a class have their turn for each client and node. The engine runs no more by default.
+	callsAtOnce = 64
+	// deletionsAtOnce is how many deletions of backups have their turn on a storage, which handles them one by one. The engine prepares
+	// two at a time, while the others' tasks run.
+	deletionsAtOnce = 4
+)
+
+// A queueKey names a client's own queue, or the queue that all clients share on a storage.
+type queueKey struct {
+	class                 op.Class
+	node, storage, client string
+}
+
+// queuesOnStorage doesn't ask whether the order is part of a prune, because the next leader doesn't know that.
+func queuesOnStorage(o *client.Order) bool { return o.Intent.Class == op.BackupDelete }
+
+// queuesOf returns the queues that an order passes. The client's own comes first, so that a prune doesn't hold up other clients.
+func (d *Desk) queuesOf(o *client.Order) (all []chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	names, places := []string{o.Client}, callsAtOnce
+	if queuesOnStorage(o) {
+		names, places = []string{o.Client, ""}, deletionsAtOnce
+	}
+
+	for _, name := range names {
+		key := queueKey{o.Intent.Class, o.Intent.Target.Node, o.Intent.Target.Storage(), name}
+		if d.queues[key] == nil {
+			d.queues[key] = make(chan struct{}, places)
+		}
+		all = append(all, d.queues[key])
+	}
+	return all
+}
+
+// awaitTurn waits until an order may be prepared, and adds that time to the call's limits. It returns false if the desk stops.
+// Otherwise the caller must call endTurn while the order is still being prepared.
+func (d *Desk) awaitTurn(ctx context.Context, pending *pendingCall) (endTurn func(), ok bool) {
+	pending.queued = true
+	d.schedule(*pending)
+	began := d.cfg.Clock.Now()
+
+	queues := d.queuesOf(pending.order)
+	for _, queue := range queues {
+		select {
+		case queue <- struct{}{}:
+		case <-ctx.Done():
+			return nil, false // all other orders in the queues end, too
+		}
+	}
+
+	pending.queued = false
+	pending.waited += max(0, d.cfg.Clock.Now().Sub(began))
+	n := pending.order.Nonce
+	return func() { d.active.Go(func() { d.leaveAfterOp(ctx, n, queues) }) }, true
+}
+
+// leaveAfterOp leaves the queues once an order's op has ended, or at once if it has none. After gate.LaunchWithin, the op has begun or
+// expired, so a task that hangs doesn't keep its turn.
+func (d *Desk) leaveAfterOp(ctx context.Context, n op.Nonce, queues []chan struct{}) {
+	ctx, cancel := context.WithTimeout(ctx, gate.LaunchWithin)
+	defer cancel()
+	d.cfg.Engine.Wait(ctx, n)
+
+	for _, queue := range queues {
+		<-queue
+	}
+}
