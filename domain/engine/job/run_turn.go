@@ -41,11 +41,11 @@ func (j *Job) SurveyAge(now time.Time) time.Duration { return journal.Age(now, j
 
 // heldUp continues an announced op that the ledger has held up. Only this job can send the request, and it hasn't.
 //
-// A queue makes a batch last so long that an election of the database is likely to catch one of its ops, and a tool can't submit an op
-// again. So an op that has queued repeats its second look. It first checks for a cancellation that came too late for a void.
+// Turns spread a batch's announcements over so long that an election of the database is likely to catch one, and a tool can't submit an
+// op again. So the op repeats its second look. It first checks for a cancellation that came too late for a void.
 func (j *Job) heldUp(now time.Time, why string) Command {
 	j.run.lookTries++
-	if j.run.queuedAt.IsZero() || j.run.lookTries >= j.timing.LookTries {
+	if !j.TakesTurns || j.run.lookTries >= j.timing.LookTries {
 		return j.interrupted(now, why)
 	}
 	return j.enter(phaseHeldUp, ReadLateNoes{Nonce: j.op.Nonce})

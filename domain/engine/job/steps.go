@@ -43,7 +43,7 @@ var steps = [...]step{
 	phaseReread:       on("announce", (*Job).onReread),       // if the append took several tries
 	phaseNewWaits:     on("announce", (*Job).onNewWaits),     // has a guest just entered the recycle bin?
 	phaseLastStanding: on("announce", (*Job).onLastStanding), // was the standing order just voided or frozen?
-	phaseHeldUp:       on("announce", (*Job).onHeldUp),       // if the ledger has delayed an op that had queued
+	phaseHeldUp:       on("announce", (*Job).onHeldUp),       // if the ledger has delayed an op that takes turns
 	phaseLaunch:       on("launch", (*Job).onLaunch),
 
 	// State task-running: OpTaskRunning names the host's task. When that has ended, the target shows its effect.
