@@ -158,6 +158,9 @@ func OfKeepWithWarning(e *bin.Kept, r request.Request, d signedop.Document, warn
 	if e.Cause == bin.KeptRunning {
 		n.Title = "The request for " + nameOf(d) + " has ended without its shutdown"
 	}
+	if d.SetAside != "" && e.Cause != bin.KeptRunning && r.Plan.MayLoseBackups() {
+		n.Text += "\nThe next backup job may prune its earlier backups, so protect those that you need."
+	}
 	if warning != "" {
 		n.Text += "\n" + warning
 	} else if r.HasLapsed() {

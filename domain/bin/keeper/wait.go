@@ -78,7 +78,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		says[0] += ". It stays until you request it again, or keep it"
 		says = append(says, entry.why.Text)
 	case bin.StateLeaving:
-		says = append(says, entry.why.Text, k.pinsEndText(ctx, g))
+		says = append(says, entry.why.Text)
 		if k.cfg.Clock.Now().Before(entry.fencedUntil) {
 			w.ProtectedUntil = entry.fencedUntil // only shown; bin.Next decides by the fences on record
 		}

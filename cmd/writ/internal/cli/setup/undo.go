@@ -67,6 +67,9 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 	if err := a.checkBinIsEmpty(ctx, store); err != nil {
 		return err
 	}
+	if err := a.checkNoPinsRemain(ctx, c, store); err != nil {
+		return err
+	}
 
 	host, err := login.at(ctx, c)
 	if err != nil {
