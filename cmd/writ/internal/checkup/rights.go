@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Secrets reports the files that can't be read. A running service still has their contents, but couldn't start again.
@@ -51,13 +52,20 @@ func (c *Checkup) ServiceUser(ctx context.Context) bool {
 func (c *Checkup) Roles(have map[string][]string) {
 	const check = "attempt roles"
 	want := c.Host.Access.AttemptRoles(c.Classes)
-	needs := access.Needs(access.ModeAttempt, c.Classes)
+
+	// Pinning backups is optional, even if another class needs the service user to have the same privilege.
+	essential := maps.Clone(c.Classes)
+	maps.DeleteFunc(essential, func(class op.Class, _ access.Reach) bool { return class.About().Reconciled })
+	essentialRoles, needs := c.Host.Access.AttemptRoles(essential), access.Needs(access.ModeAttempt, essential)
 
 	var wrong, optional []string
 	for _, role := range slices.Sorted(maps.Keys(want)) {
 		held, there := have[role]
 		isRequired := slices.ContainsFunc(needs, func(x access.Need) bool { return x.Launch && x.Must && x.Privilege == want[role] })
 		switch {
+		case essentialRoles[role] == "" && !slices.Equal(held, []string{want[role]}):
+			optional = append(optional, fmt.Sprintf("role %s must hold %s alone, or the recycle bin can't protect its guests' backups",
+				role, want[role]))
 		case !there && !isRequired:
 			optional = append(optional, fmt.Sprintf("role %s is missing, so operations that need %s are refused", role, want[role]))
 		case !there:
