@@ -178,7 +178,7 @@ func TestManyChecksOfSilentShareHoldOneWorker(t *testing.T) {
 	})
 }
 
-func TestPlanWarnsIfDisksDoNotFit(t *testing.T) {
+func TestLackOfRoomRefusesThickStorageAndWarnsOfThin(t *testing.T) {
 	thick := pvesim.Storage{Type: "lvm"}
 	for name, c := range map[string]struct {
 		kind    pvesim.Kind
@@ -205,7 +205,8 @@ func TestPlanWarnsIfDisksDoNotFit(t *testing.T) {
 			p := r.planWithin(0, in)
 			warnings := fmt.Sprint(p.Warnings())
 			warns := strings.Contains(warnings, "storage san (50 GiB needed")
-			if warns != (c.warning != "") || !strings.Contains(warnings, c.warning) || len(p.Obstacles) > 0 {
+			isRefused := strings.Contains(fmt.Sprint(p.Obstacles), "choose another storage")
+			if warns != (c.warning != "") || !strings.Contains(warnings, c.warning) || isRefused != (warns && c.to.Type == "lvm") {
 				t.Errorf("%s: got the warnings %s and the obstacles %q", name, warnings, p.Obstacles)
 			}
 		})

@@ -104,27 +104,14 @@ func (x *planner) describeBackups(ctx context.Context) {
 	}
 }
 
-// noteMissingVolumes notes the volumes that a container is missing on its restore's destination. The host may give such a name to a
-// new volume, and then deletes that volume as the old one.
+// noteMissingVolumes notes the missing volumes whose names the restore may reuse.
 func (x *planner) noteMissingVolumes(b *backup) {
-	if x.seen.Type != op.LXC {
-		return
-	}
-
-	var missing []string
-	for _, volid := range x.seen.Volumes {
-		if x.seen.IsMissing(volid) && strings.HasPrefix(volid, x.in.Params.Storage+":") {
-			missing = append(missing, volid)
-		}
-	}
-
-	if len(missing) > 0 {
+	if missing := inventory.ReusableNames(x.seen, x.in.Params); len(missing) > 0 {
 		addNote(&b.PlanItem, op.NoteNameReused+strings.Join(missing, ", "))
 	}
 }
 
-// noteCloudInitOnChain notes a destination on which the host may fail to create the cloud-init image. That is no obstacle, because
-// a later version of the host may succeed.
+// noteCloudInitOnChain notes a destination on which the host may fail to create the cloud-init image.
 func (x *planner) noteCloudInitOnChain(ctx context.Context, b *backup) {
 	switch storage, err := x.host.CloudInitOnVolumeChain(ctx, x.seen.Node, b.archive, x.in.Params); {
 	case err != nil:

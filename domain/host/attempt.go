@@ -34,6 +34,8 @@ type Attempt struct {
 	OffSince time.Time
 	// OrderedAt is when people ordered the op; zero if they didn't. A volume without a creation time must be older.
 	OrderedAt time.Time
+	// SameSince is set if the target is a container whose VMID must not have been destroyed, created or restored since then.
+	SameSince time.Time
 	// Survey is what was observed of the target and everything around it. With a survey, Observe only takes a
 	// last look at the target itself.
 	Survey *op.Observed
@@ -58,6 +60,16 @@ func OrderedAt(doc signedop.Document) time.Time {
 		return time.Time{}
 	}
 	return doc.OrderedAt()
+}
+
+// SameSince returns Attempt.SameSince for a document. Without a uid or a mark, a new container can look exactly like the old one. A
+// guest in the recycle bin needs no such check, because its search for starts finds creations and restores too.
+func SameSince(doc signedop.Document) time.Time {
+	isContainer := doc.Target.Guest != nil && doc.Target.Guest.Type == op.LXC
+	if !isContainer || doc.Expect.UID != "" || doc.Expect.WritID != "" || doc.SetAside != "" {
+		return time.Time{}
+	}
+	return OrderedAt(doc)
 }
 
 // A TaskSearch is the result of Executor.FindTasks.

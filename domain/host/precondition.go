@@ -61,7 +61,6 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 			"signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), "+
 				"and sign what it shows", x.Plan, seen.Plan, gone))
 	}
-	why = append(why, damagedSince(x.Archive, seen.Archive)...)
 	why = append(why, otherRun(in, x, seen)...)
 
 	if !seen.NodeOnline {
@@ -177,6 +176,9 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 	}
 	differs(x.MACs != nil && changed.MACs, "macs", list(x.MACs), list(seen.MACs))
 	differs(!sameSet(x.Volumes, seen.Volumes), "volumes", list(x.Volumes), list(seen.Volumes))
+	if len(why) == 0 && seen.Recreated != "" {
+		why = append(why, op.Obstaclef(op.FieldExpect+".container", "it may be a new container with the same settings: %s", seen.Recreated))
+	}
 	return why
 }
 

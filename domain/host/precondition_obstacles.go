@@ -57,10 +57,14 @@ func storagesOff(seen op.Observed) op.Obstacles {
 
 // UnprovenDestination returns why a restore must not be sent yet. That is temporary, so it isn't among the results of [Unmet].
 func UnprovenDestination(seen op.Observed) op.Obstacle {
-	if seen.Archive == nil || seen.Archive.Unproven == "" {
-		return op.Obstacle{}
+	switch {
+	case seen.Archive == nil:
+	case seen.Archive.Unread != "":
+		return op.Obstaclef(op.FieldDestination, "the backup's configuration can't be read: %s. %s", seen.Archive.Unread, op.AdviceUnread)
+	case seen.Archive.Unproven != "":
+		return op.Obstaclef(op.FieldDestination, "%s. %s", seen.Archive.Unproven, op.AdviceUnproven)
 	}
-	return op.Obstaclef(op.FieldDestination, "%s. %s", seen.Archive.Unproven, op.AdviceUnproven)
+	return op.Obstacle{}
 }
 
 // QuickObstacles returns the obstacles that a guest's configuration and status show: finding the others takes longer.

@@ -30,17 +30,6 @@ func subjectMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obsta
 	return c.why
 }
 
-// damagedSince returns an obstacle if a restore's backup may have failed its verification after the signers saw it. Documents don't
-// record verifications, but each one changes the backup's size, unless two results happen to be equally long.
-func damagedSince(signed *signedop.VolumeExpect, seen *op.VolumeSeen) op.Obstacles {
-	if signed == nil || seen == nil || !seen.Damaged || seen.Size == signed.Size {
-		return nil
-	}
-	return op.Obstacles{op.Obstaclef(op.FieldExpect+".archive",
-		"the backup is damaged, and its verification may have failed after this was requested; a failed restore loses the guest, "+
-			"so choose another backup, restore to a free VMID, or request this again and accept the warning")}
-}
-
 // otherRun returns why an op must not end the guest's present run; empty if it may. A guest that isn't
 // running is an obstacle of its own.
 func otherRun(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {

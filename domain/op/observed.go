@@ -81,6 +81,9 @@ type Observed struct {
 	// RetentionFull means that the host would refuse another backup of the guest, unless it lifts the retention. Never recorded.
 	RetentionFull bool `json:"-"`
 
+	// Recreated is why the container may not be the one that was ordered. Only set if nothing else would show that, and never recorded.
+	Recreated string `json:"-"`
+
 	// Old are the present values of what a host-call replaces, encoded like Params.Old.
 	Old string `json:"old,omitempty"`
 
@@ -190,6 +193,8 @@ type VolumeSeen struct {
 	Failures []string `json:"-"`
 	// Unproven says why the destinations of that restore aren't proven to work. It isn't recorded.
 	Unproven string `json:"-"`
+	// Unread says why the backup's configuration can't be read, if that restore must wait for it. It isn't recorded.
+	Unread string `json:"-"`
 	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
 	Recreated string `json:"-"`
 	// ListedBy is the owner that lists the volume as an unused disk; nil if there is none. OwnerProtected means that this guest

@@ -130,6 +130,10 @@ func (i PlanItem) driveText() string {
 const AdviceUnproven = "A restore is only sent once its destination is proven to work. " +
 	"If you can't wait for that, choose another storage, or restore to a free VMID"
 
+// AdviceUnread follows the reason why the configuration in a container's backup can't be read.
+const AdviceUnread = "A restore over a container's data waits until writ can read that configuration. " +
+	"If you can't wait, restore to a free VMID"
+
 // destinationWarnings judges the storages that must take the disks of the restored backup.
 func (p Plan) destinationWarnings(archive PlanItem) (all []Warning) {
 	unchecked := archive.noteAfter(NoteUncheckedStorages)
@@ -142,7 +146,7 @@ func (p Plan) destinationWarnings(archive PlanItem) (all []Warning) {
 		all = append(all, Warning{
 			Title: "The cloud-init drive may lose the machine on storage " + storage,
 			Text: "On LVM with snapshot-as-volume-chain, qemu-server 9.2.6 deletes the disks, and then fails to create a qcow2 " +
-				"cloud-init image. Choose another storage, unless you know that your version has fixed this.",
+				"cloud-init image. Choose another storage.",
 		})
 	}
 
@@ -150,7 +154,7 @@ func (p Plan) destinationWarnings(archive PlanItem) (all []Warning) {
 		all = append(all, Warning{
 			Title: "The container is missing " + volumes,
 			Text: "If a new volume gets the same name, the restore fails, and Proxmox VE deletes the container. " +
-				"Choose another storage, or restore the backup again after such a failure.",
+				"Restore to a free VMID instead.",
 		})
 	}
 
@@ -205,10 +209,11 @@ func (p Plan) archiveWarnings() (all []Warning) {
 		})
 	}
 	if archive.isUnread() {
-		all = append(all, Warning{
-			Title: "The backup's configuration can't be read",
-			Text:  "If the backup is damaged, or has settings that only root@pam can restore, the guest may be lost.",
-		})
+		risk := "If the backup is damaged, or has settings that only root@pam can restore, the guest may be lost."
+		if p.Target.Guest != nil && p.Target.Guest.Type == LXC {
+			risk = AdviceUnread + "."
+		}
+		all = append(all, Warning{Title: "The backup's configuration can't be read", Text: risk})
 	}
 
 	recordsVolumes := slices.ContainsFunc(p.TakesAway, func(i PlanItem) bool { return i.NotRestored != nil })

@@ -192,7 +192,7 @@ func (d *Desk) observeFor(
 	seen, err := x.Observe(ctx, host.Attempt{
 		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan,
 		SignedSizes:  bin.SignedSizes(doc, bin.DisksOf(doc, plan)),
-		SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),
+		SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc), SameSince: host.SameSince(doc),
 	})
 	if err != nil {
 		return seen, nil, err

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,9 +34,11 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
 
 	failures, unchecked := h.RestoreFailures(ctx, seen, present, archive, a.Intent.Params)
+	if seen.Archive.Damaged && inventory.HasDisksToLose(seen, present) {
+		failures = append(failures, "the backup has failed its verification: restore it to a free VMID, or choose another backup")
+	}
 	seen.Archive.Failures = failures
 
-	// With a named storage, an unreadable configuration only warrants the plan's warning, because this may be the only backup.
 	if unread != nil && a.Intent.Params.Storage == "" {
 		seen.Archive.Unproven = "only the backup's configuration names the storage, and it can't be read: " + hostsReason(unread)
 	} else {
@@ -43,6 +46,12 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	}
 	if unchecked != nil && seen.Archive.Unproven == "" {
 		seen.Archive.Unproven = "the list of storages can't be read: " + unchecked.Error()
+	}
+
+	// A container's backup may have an id map, at which the host fails after it has deleted the container. A machine's unreadable
+	// configuration only warrants the plan's warning, because this may be the only backup.
+	if unread != nil && seen.Type == op.LXC && inventory.HasDisksToLose(seen, present) {
+		seen.Archive.Unread = hostsReason(unread)
 	}
 
 	// An attempt without proof gets an error, however the check has failed. The engine then looks again, and in the end records an
@@ -55,7 +64,7 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 	return nil
 }
 
-// checkDestinations adds the destinations to seen.Archive that are off or unproven, and a cloud-init image that is in the way.
+// checkDestinations adds the destinations to seen.Archive that are off or unproven. If they work, it adds the remaining failures.
 func checkDestinations(
 	ctx context.Context, h *inventory.Cluster, seen op.Observed, present inventory.GuestConfig, archive inventory.Archive, p op.Params,
 ) {
@@ -82,6 +91,12 @@ func checkDestinations(
 		seen.Archive.Unproven = "the search for an old cloud-init image has failed: " + err.Error()
 	case conflict != "":
 		seen.Archive.Failures = append(seen.Archive.Failures, conflict)
+	}
+
+	losses, err := h.ExpectedLosses(ctx, seen, present, archive, p)
+	seen.Archive.Failures = append(seen.Archive.Failures, losses...)
+	if err != nil {
+		seen.Archive.Unproven = cmp.Or(seen.Archive.Unproven, err.Error())
 	}
 }
 

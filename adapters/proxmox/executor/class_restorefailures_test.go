@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -41,6 +42,7 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 		{ID: "files", Type: "dir", Path: "/mnt/files"},
 		{ID: "alias", Type: "dir", Path: "/mnt/files"},
 		{ID: "retired", Type: "dir", Path: "/mnt/files", Disabled: true},
+		{ID: "offline", Type: "dir", Path: "/mnt/files", Offline: true},
 		{ID: "remote", Type: "dir", Path: "/mnt/files", Nodes: []string{"pve2"}},
 		{ID: "twin", Type: "dir", Path: "/mnt/twin"},
 		{ID: "inner", Type: "dir", Path: "/mnt/files/inner"},
@@ -126,6 +128,9 @@ func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
 		"cloud-init: under a disabled name": {
 			backup: inSlot("ide2", raw), present: inSlot("ide2", "retired:107/vm-107-cloudinit.raw"), images: []string{raw}, fails: true,
 		},
+		"cloud-init: under an offline name": {
+			backup: inSlot("ide2", raw), present: inSlot("ide2", "offline:107/vm-107-cloudinit.raw"), images: []string{raw}, fails: true,
+		},
 		"cloud-init: under a name for other nodes": {
 			backup: inSlot("ide2", raw), present: inSlot("ide2", "remote:107/vm-107-cloudinit.raw"), images: []string{raw}, fails: true,
 		},
@@ -182,7 +187,7 @@ func TestFailedSearchForCloudInitImageLeavesDestinationUnproven(t *testing.T) {
 
 const filesContent = "/nodes/pve1/storage/files/content"
 
-func TestRestoreWarnsExactlyIfCloudInitFailsOnVolumeChains(t *testing.T) {
+func TestRestoreIsRefusedExactlyIfCloudInitFailsOnVolumeChains(t *testing.T) {
 	const qcow2 = "files:107/vm-107-cloudinit.qcow2"
 	for name, c := range map[string]drivesCase{
 		"qcow2 in place":     {backup: inSlot("ide2", "chains:vm-107-cloudinit.qcow2"), fails: true},
@@ -195,10 +200,8 @@ func TestRestoreWarnsExactlyIfCloudInitFailsOnVolumeChains(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r, in := c.prepare(t)
 
-			p := r.Plan(in)
-			first := p.Warnings()[0].String()
-			if warns := strings.Contains(first, "cloud-init") && strings.Contains(first, "another storage"); warns != c.fails || len(p.Obstacles) > 0 {
-				t.Errorf("got the obstacles %q and the warning %q, want no obstacle, and a warning: %t", p.Obstacles, first, c.fails)
+			if _, why := r.Look(in); (why != "") != c.fails || strings.Contains(why, "choose another storage") != c.fails {
+				t.Errorf("got the obstacles %q, want a refusal: %t", why, c.fails)
 			}
 
 			ending := r.Order(in).Play()
@@ -247,14 +250,14 @@ func TestHiddenStorageIsNotCalledRemoved(t *testing.T) {
 	})
 }
 
-func TestRestoreWarnsOfContainersMissingVolume(t *testing.T) {
+func TestRestoreIsRefusedIfItMayReuseContainersMissingVolume(t *testing.T) {
 	const volid = "local-lvm:vm-107-disk-0"
 	for _, c := range []struct {
 		kind           pvesim.Kind
 		onto           string
-		missing, warns bool
+		missing, fails bool
 	}{
-		{kind: pvesim.LXC, onto: "local-lvm", missing: true, warns: true},
+		{kind: pvesim.LXC, onto: "local-lvm", missing: true, fails: true},
 		{kind: pvesim.LXC, onto: "local-lvm"},
 		{kind: pvesim.LXC, onto: "nas", missing: true},
 		{kind: pvesim.QEMU, onto: "local-lvm", missing: true},
@@ -268,9 +271,41 @@ func TestRestoreWarnsOfContainersMissingVolume(t *testing.T) {
 			r.Sim.DropVolume("pve1", volid)
 		}
 
-		p := r.Plan(in)
-		if got := fmt.Sprint(p.Warnings()); len(p.Obstacles) > 0 || strings.Contains(got, volid) != c.warns {
-			t.Errorf("%+v: got the obstacles %q and the warnings %s", c, p.Obstacles, got)
+		if _, why := r.Look(in); (why != "") != c.fails || strings.Contains(why, "free VMID") != c.fails {
+			t.Errorf("%+v: got the obstacles %q", c, why)
 		}
+	}
+}
+
+func TestMachineWithoutDisksIsRestoredDespiteExpectedFailure(t *testing.T) {
+	r, in := drivesCase{backup: inSlot("ide2", "chains:vm-107-cloudinit.qcow2"), present: inSlot("ide2", cloudInitImage)}.prepare(t)
+	before, _ := r.Look(in)
+	for _, volid := range before.Volumes {
+		if volid != cloudInitImage {
+			r.Sim.DropVolume("pve1", volid)
+		}
+	}
+
+	if _, why := r.Look(in); len(before.Archive.Failures) == 0 || why != "" {
+		t.Errorf("got the failures %q with disks, and the obstacles %q without, want only the former", before.Archive.Failures, why)
+	}
+}
+
+func TestContainersRestoreWaitsForItsBackupsConfiguration(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, false)
+	r.Guest(pvesim.LXC)
+	in := proxmoxtest.RestoreOf(pvesim.LXC, r.Backup(107))
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: "/nodes/*/vzdump/extractconfig", Status: 500, Reason: "bad header", Times: -1})
+
+	seen, why := r.Look(in)
+	if waits := host.UnprovenDestination(seen).Text; why != "" || !strings.Contains(waits, "bad header") || strings.Contains(waits, "storage") {
+		t.Errorf("got the obstacles %q and the reason to wait %q, want only the host's words and a way that works", why, waits)
+	}
+
+	for _, volid := range seen.Volumes {
+		r.Sim.DropVolume("pve1", volid)
+	}
+	if seen, _ = r.Look(in); host.UnprovenDestination(seen).Exists() {
+		t.Errorf("a container without volumes waits: %s", host.UnprovenDestination(seen))
 	}
 }

@@ -16,7 +16,7 @@ import (
 // identifies the target, and leaves the attempt's token in the register.
 type callExecutor struct{ host *Launcher }
 
-// Observe implements host.Executor. The survey is as quick as a last look, so both read everything.
+// Observe implements host.Executor. The survey is as quick as a last look, so both read everything but the tasks.
 func (x callExecutor) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
 	if err := a.Intent.Check(); err != nil {
 		return op.Observed{}, fmt.Errorf("look at the target: %w", err)
@@ -25,6 +25,12 @@ func (x callExecutor) Observe(ctx context.Context, a host.Attempt) (op.Observed,
 	seen, err := x.readTarget(ctx, a.Intent.Target)
 	if err != nil || !seen.Found {
 		return seen, err
+	}
+
+	if a.Survey != nil {
+		seen.Recreated = a.Survey.Recreated
+	} else if err := observeRecreation(ctx, x.host.Cluster, a, &seen); err != nil {
+		return op.Observed{}, err
 	}
 
 	if a.Survey != nil && x.host.Service == nil && len(x.host.Nodes) < 2 {

@@ -59,6 +59,30 @@ func (a Archive) SpaceNeeded(p op.Params, on StorageUse) (needed int64) {
 	return needed
 }
 
+// SpaceFreed returns how many bytes a restore frees on a storage before it creates disks. Drives are the volumes of the present guest,
+// and sizes has the sizes of its own. A container's old volumes go last. With saferemove, a second task overwrites the old disks,
+// and the restore doesn't wait for it (pve-storage LVMPlugin.pm#free_image).
+func (a Archive) SpaceFreed(on string, defined []Storage, drives map[string]string, sizes map[string]int64) (freed int64) {
+	if a.Guest.Type != op.QEMU {
+		return 0
+	}
+
+	byName := make(map[string]storage)
+	for _, s := range defined {
+		byName[s.Name] = storage{s}
+	}
+
+	for key := range a.Holds {
+		name, _, _ := strings.Cut(drives[key], ":")
+		old, isDefined := byName[name]
+		sharesRoom := old.relationTo(byName[on]) == sameBacking && old.ThinPool == byName[on].ThinPool
+		if isDefined && sharesRoom && !bool(old.SafeRemove) {
+			freed += sizes[drives[key]]
+		}
+	}
+	return freed
+}
+
 // archivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.
 func (cl *Cluster) archivedConfig(ctx context.Context, node, volid string, need Need) (string, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/vzdump/extractconfig?volume=" + url.QueryEscape(volid)

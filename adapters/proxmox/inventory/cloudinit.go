@@ -92,10 +92,10 @@ func (cl *Cluster) CloudInitConflict(ctx context.Context, seen op.Observed, pres
 	}
 
 	keys := st.drivesWith(seen.Node, present, volid)
-	isFreed := slices.ContainsFunc(keys, func(key string) bool { return a.DefaultStorages[key] != "" }) // only restored slots are
+	freed := slices.IndexFunc(keys, func(key string) bool { return a.DefaultStorages[key] != "" }) // only restored slots are
 	switch {
-	case isFreed:
-		return "", nil
+	case freed >= 0:
+		return st.offlineAlias(ctx, seen, present, keys[freed], image)
 	case len(keys) > 0:
 		return fmt.Sprintf("the cloud-init image in %[1]s has the name that the backup's %[2]s needs on storage %[3]s: "+
 			"remove %[1]s first, or choose another storage", keys[0], image.slot, image.on.Name), nil
@@ -103,6 +103,22 @@ func (cl *Cluster) CloudInitConflict(ctx context.Context, seen op.Observed, pres
 	return fmt.Sprintf("the leftover cloud-init image %[1]s has the name that the backup's %[2]s needs: choose another storage, "+
 		"or delete it first with writ request --class volume-delete --node %[3]s --volume %[1]s --reason leftover",
 		volid, image.slot, seen.Node), nil
+}
+
+// offlineAlias describes a cloud-init drive that the restore must free through a second name of its destination, if that storage is
+// offline. The host then can't free the image, and fails to create the new one.
+func (st *Storages) offlineAlias(ctx context.Context, seen op.Observed, present GuestConfig, key string, i cloudInitImage) (string, error) {
+	alias := st.StorageOf(present.Drives[key]).Name
+	if alias == i.on.Name || !HasDisksToLose(seen, present) {
+		return "", nil
+	}
+
+	why, err := st.unusable(ctx, seen.Node, alias)
+	if err != nil || !why.Exists() {
+		return "", briefly(err)
+	}
+	return fmt.Sprintf("the host can't free the old cloud-init image in %s, whose name it needs on storage %s (%s): "+
+		"restore to a free VMID, or bring storage %s back", key, i.on.Name, why, alias), nil
 }
 
 // drivesWith returns the drives of a guest that have a volume, also under another name of its storage. Only the storages' definitions
@@ -122,7 +138,7 @@ func (st *Storages) drivesWith(node string, guest GuestConfig, volid string) (ke
 }
 
 // freesFor reports whether freeing a volume on this storage also frees its name on a restore's destination.
-// It only reads definitions, so it misses an alias that is offline while the destination works.
+// It only reads definitions: see offlineAlias for the rest.
 func (s storage) freesFor(destination storage, node string) bool {
 	if s.Name == destination.Name {
 		return true

@@ -158,32 +158,45 @@ func (s Storage) listFailsIfOff() bool {
 	return families[s.Type] != "" && s.Type != "lvm" && s.Type != "iscsi"
 }
 
-// askNode returns the states of all storages for disks, by name.
-func (cl *Cluster) askNode(ctx context.Context, node string) (map[string]storageState, error) {
+// A nodeStorageRow is a storage as its node has just found it.
+type nodeStorageRow struct {
+	Storage string      `json:"storage"`
+	Active  *api.Flag   `json:"active"`
+	Free    *api.Number `json:"avail"` // bytes
+}
+
+// nodeStorages returns a node's storages for disks. The node checks all of them before it answers.
+func (cl *Cluster) nodeStorages(ctx context.Context, node string) ([]nodeStorageRow, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/storage?content=images%2Crootdir"
-	return joinRead(ctx, &cl.stateReads, path, func(ctx context.Context) (map[string]storageState, error) {
-		var rows []struct {
-			Storage string    `json:"storage"`
-			Active  *api.Flag `json:"active"`
-		}
-		err := cl.ReadNode(ctx, node, path, &rows)
-		if err != nil {
+	return joinRead(ctx, &cl.stateReads, path, func(ctx context.Context) (rows []nodeStorageRow, _ error) {
+		if err := cl.ReadNode(ctx, node, path, &rows); err != nil {
 			return nil, err
 		}
 
-		states := make(map[string]storageState)
 		for _, row := range rows {
-			switch {
-			case row.Active == nil:
+			if row.Active == nil {
 				return nil, fmt.Errorf("GET %s: the answer doesn't say whether storage %s is active", path, row.Storage)
-			case bool(*row.Active):
-				states[row.Storage] = stateActive
-			default:
-				states[row.Storage] = stateOff
 			}
 		}
-		return states, nil
+		return rows, nil
 	})
+}
+
+// askNode returns the states of all storages for disks, by name.
+func (cl *Cluster) askNode(ctx context.Context, node string) (map[string]storageState, error) {
+	rows, err := cl.nodeStorages(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+
+	states := make(map[string]storageState)
+	for _, row := range rows {
+		states[row.Storage] = stateOff
+		if *row.Active {
+			states[row.Storage] = stateActive
+		}
+	}
+	return states, nil
 }
 
 // sharesForDisks names the network shares for which a node's list of storages waits.

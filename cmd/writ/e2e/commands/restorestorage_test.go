@@ -158,7 +158,7 @@ func TestRestoreNeverAdvisesRemovingDiskThatWasToStay(t *testing.T) {
 	})
 }
 
-func TestBackupDamagedAfterRequestNeedsNewRequest(t *testing.T) {
+func TestDamagedBackupIsOnlyRestoredOverGuestWithoutDisks(t *testing.T) {
 	withBackedUpGuest(t, pvesim.QEMU, nil, func(w *servicetest.World, archive string) {
 		flags := restoreFlags(archive, "--qemu", "200", "--shut-down")
 		for _, running := range []bool{true, false} {
@@ -170,13 +170,17 @@ func TestBackupDamagedAfterRequestNeedsNewRequest(t *testing.T) {
 			before := len(w.Sim.Effects())
 			said, _ := runs(w.T, "approve", "200", "--key", w.Path("key"), "--yes")
 			clocktest.Pass(time.Minute)
-			wantSaid(w.T, said, "request this again")
+			wantSaid(w.T, said, "failed its verification", "free VMID")
 			if got := w.Sim.Effects()[before:]; len(got) > 0 {
 				w.T.Fatalf("running %t: got the effects %+v, want none", running, got)
 			}
 		}
 
-		said, _ := approveToSuccess(w, requestWith(w.T, flags...))
+		said, _ := runs(w.T, append([]string{"request", "--reason", "test"}, flags...)...)
+		wantSaid(w.T, said, "failed its verification")
+
+		w.Sim.DropVolume("pve1", "local-lvm:vm-200-disk-0")
+		said, _ = approveToSuccess(w, requestWith(w.T, flags...))
 		wantSaid(w.T, said, "The backup is damaged")
 		mustRun(w.T, "audit", "verify")
 	})
