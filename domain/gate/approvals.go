@@ -51,9 +51,17 @@ type SignatureState struct {
 // Authenticate does, but does not check the document's audience, validity or target. It is pure
 // and may be called concurrently.
 func CountApprovals(now time.Time, p *Policy, u *signedop.Unverified) Approvals {
+	return CountApprovalsAtLeast(now, p, u, 0)
+}
+
+// CountApprovalsAtLeast is CountApprovals for a caller that demands a number of signers, even if the role's quorum is lower.
+func CountApprovalsAtLeast(now time.Time, p *Policy, u *signedop.Unverified, signers int) Approvals {
 	doc := u.UnverifiedDocument()
+	t := termsOf(&doc)
+	t.leastSigners = signers
+
 	_, outcomes := u.Verify(p.trustedKeys())
-	return p.countApprovals(now, termsOf(&doc), outcomes)
+	return p.countApprovals(now, t, outcomes)
 }
 
 // CountResolutionApprovals is CountApprovals for a resolution.
@@ -88,8 +96,8 @@ func (p *Policy) countApprovals(now time.Time, t terms, outcomes []signedop.Outc
 	}
 
 	n := r.count(t.requestedBy, sigs)
-	a := Approvals{Signatures: states(sigs, n.each), Needed: r.quorum}
-	people, offWeb := max(0, r.quorum-len(n.signers)), max(0, r.offWeb-len(n.offWeb))
+	a := Approvals{Signatures: states(sigs, n.each), Needed: max(r.quorum, t.leastSigners)}
+	people, offWeb := max(0, a.Needed-len(n.signers)), max(0, r.offWeb-len(n.offWeb))
 	a.Enough = people == 0 && offWeb == 0
 	if a.Enough {
 		return a

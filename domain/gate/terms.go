@@ -17,6 +17,7 @@ type terms struct {
 	notBefore, expiresAt time.Time
 	mayNot               func(*role) op.Obstacle // why the role may not sign it; empty if it may
 	standing             bool                    // it is a standing order, which may be valid for longer
+	leastSigners         int                     // only for countApprovals, which demands them even if the quorum is lower
 }
 
 func termsOf(d *signedop.Document) terms {

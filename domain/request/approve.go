@@ -172,6 +172,9 @@ func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*App
 	if worth.Fault != "" {
 		return nil, refused(string(worth.Fault), "signature", "%s", worth.Why)
 	}
+	if err := d.refuseRenamedRequester(ctx, h, p, worth); err != nil {
+		return nil, err
+	}
 
 	return &Approved{
 		Person: worth.Person, Key: s.Key, OffWeb: worth.OffWeb,

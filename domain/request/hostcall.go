@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -41,6 +42,14 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 		if err := d.CheckFences(ctx, in.Target.Guest.VMID); err != nil {
 			return err
 		}
+	}
+
+	p, err := d.policy(ctx)
+	if err != nil {
+		return err
+	}
+	if count, err := h.count(d.cfg.Clock.Now(), p); err == nil && !count.Enough && h.needsTwoSigners(p) { // the gate would accept one
+		return refused(string(gate.QuorumNotMet), "", "%s", count.Missing)
 	}
 
 	raw, err := h.Envelope()

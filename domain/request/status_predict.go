@@ -153,7 +153,7 @@ func (in *Streams) demandUnder(p *gate.Policy) gate.BackupDemand {
 
 // countApprovals adds the approvals that count at a time, and reports whether they are enough.
 func (in *Streams) countApprovals(s *Status, p *gate.Policy, at time.Time) bool {
-	count := gate.CountApprovals(at, p, in.Writ)
+	count := in.Request.countWrit(at, p, in.Writ)
 	s.ApprovedBy, s.Needed, s.Why = nil, count.Needed, count.Missing
 	for _, sig := range count.Signatures {
 		if sig.Fault == "" {

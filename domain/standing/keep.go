@@ -21,6 +21,11 @@ const (
 
 // Add records a signed standing order. It may be repeated.
 func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, error) {
+	return d.AddAs(ctx, by, by, envelope)
+}
+
+// AddAs is Add for a caller that acts for a person. If the order's role demands a second person, that one can't be its only signer.
+func (d *Desk) AddAs(ctx context.Context, by, person string, envelope []byte) (Shown, error) {
 	epoch, err := d.checkAccepting()
 	if err != nil {
 		return Shown{}, err
@@ -38,6 +43,15 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 	accepted := gate.AcceptStandingOrder(d.cfg.Clock.Now(), p, d.cfg.Identity.Site, u)
 	if !accepted.Accepted() {
 		return Shown{}, &RefusedError{Reason: string(accepted.Reason), Why: accepted.Detail}
+	}
+
+	if why := gate.AddsAlone(d.cfg.Clock.Now(), p, u, person); why != "" {
+		switch h, err := d.cfg.Book.orderJournal(u.Nonce()).Read(ctx); {
+		case err != nil:
+			return Shown{}, notRecorded("add the standing order", err)
+		case h.Made == nil: // otherwise this is a repeat
+			return Shown{}, &RefusedError{Reason: string(gate.QuorumNotMet), Why: why}
+		}
 	}
 
 	unlock, err := d.lockRenewals(ctx, u.Unverified())

@@ -139,7 +139,7 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 		admit = a.ContinueTrace(admit, in.Traceparent)
 	}
 	ans := a.Engine.RunSignedJob(admit, job.Submission{
-		Intent: in.Body.Intent.Op(), Envelope: envelope, SubmittedBy: route.CallerFrom(ctx).Name,
+		Intent: in.Body.Intent.Op(), Envelope: envelope, SubmittedBy: route.CallerFrom(ctx).Name, Person: route.CallerFrom(ctx).Person(),
 	})
 	if ans.Outcome == job.InFlight && wait > 0 {
 		ans = a.await(ctx, ans.Nonce, wait)

@@ -98,6 +98,9 @@ const (
 	ByNoCredential = "local"
 )
 
+// Person returns the name under which the policy would know the caller: that of its owner, or else its own.
+func (c Caller) Person() string { return cmp.Or(c.Owner, c.Name) }
+
 // May reports whether the caller has a scope.
 func (c Caller) May(s Scope) bool { return slices.Contains(c.Scopes, s) }
 

@@ -18,6 +18,9 @@ type Submission struct {
 	Envelope []byte // the writ's bytes exactly as received
 	// SubmittedBy is the authenticated caller. Only rules for benign classes use it.
 	SubmittedBy string
+	// Person is the name under which the caller would make a request. It is only set if the caller has brought a writ of its own,
+	// and must then not be that writ's only signer, if the role demands a second person.
+	Person string
 	// Standing means that the writ names a standing order and comes from its program. The caller has
 	// authenticated the program and counted the op.
 	Standing bool

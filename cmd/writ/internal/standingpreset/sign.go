@@ -75,10 +75,9 @@ func Prepare(
 		return nil, console.Usagef("writ can't tell who you are: add --key with your private key, or --as with your name")
 	}
 
-	if !role.RequesterCounts && strings.EqualFold(signer, s.RequestedBy) {
-		key = writfile.KeyFlags{}
-	}
-	return &Signing{Order: s, service: service, key: key, enough: key.Given() && role.Quorum == 1}, s.Check()
+	// The requester signs even if that doesn't count, so that the person who cosigns the file can add it.
+	counts := role.RequesterCounts || !strings.EqualFold(signer, s.RequestedBy)
+	return &Signing{Order: s, service: service, key: key, enough: key.Given() && counts && role.Quorum == 1}, s.Check()
 }
 
 // A Result is an order that is in force, or the file of one that lacks signatures.

@@ -112,7 +112,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
 	}
 
-	if r.UnknownRequester && !isNameless(r) { // see warnOfNameless
+	if r.UnknownRequester && !isNameless(r) && r.AskedBy != request.SharedRoot { // see warnOfNameless; root needs two signers
 		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. "+
 			"If it is you, leave the approval to a second person.", r.RequestedBy))
 	}

@@ -34,18 +34,16 @@ func (dr *doctor) checkLogins(ctx context.Context) {
 
 	var unknown []string
 	for _, user := range slices.Sorted(maps.Keys(onHost.Users)) {
-		isTool := user != "root@pam" && slices.ContainsFunc(tokens, func(id string) bool { return strings.HasPrefix(id, user+"!") })
+		isTool := slices.ContainsFunc(tokens, func(id string) bool { return strings.HasPrefix(id, user+"!") })
 		isPerson := slices.ContainsFunc(slices.Collect(maps.Keys(doc.People)), func(p string) bool { return request.IsHostUserOf(user, p) })
-		if onHost.Users[user].Enabled && !isTool && !isPerson {
+		if onHost.Users[user].Enabled && !isTool && !isPerson && user != request.SharedRoot { // whose clicks need two signers
 			unknown = append(unknown, user)
 		}
 	}
 
-	const check, finding = "logins", "a person can approve their own click as %s, because no one in the policy has such a name"
-	if slices.Equal(unknown, []string{"root@pam"}) { // every host has it
-		dr.diagnosis.ok(check, finding, unknown[0])
-	} else if len(unknown) > 0 {
-		dr.diagnosis.add(Warn, check, "if an approver uses one of them, see docs/security.md, What you must do",
-			finding, text.Clip(strings.Join(unknown, ", "), 1000))
+	if len(unknown) > 0 {
+		dr.diagnosis.add(Warn, "logins", "if an approver uses one of them, see docs/security.md, What you must do",
+			"a person can approve their own click as %s, because no one in the policy has such a name",
+			text.Clip(strings.Join(unknown, ", "), 1000))
 	}
 }
