@@ -131,7 +131,9 @@ func serve(ctx context.Context, c *console.Console, version string, f serveFlags
 		select {
 		case <-ctx.Done():
 			// Only here do people stop a running service. Stop also runs after a failed start, or a failed part.
-			s.Engine.AcceptClock(context.WithoutCancel(ctx))
+			if !service.StopsUnattended() {
+				s.Engine.AcceptClock(context.WithoutCancel(ctx))
+			}
 			return nil
 		case err := <-s.Failed:
 			return err

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/engine/leader"
 )
 
@@ -20,6 +23,13 @@ func ReportReady(log *slog.Logger) { notify(log, daemon.SdNotifyReady) }
 
 // ReportStopping reports that the service is shutting down.
 func ReportStopping(log *slog.Logger) { notify(log, daemon.SdNotifyStopping) }
+
+// StopsUnattended reports whether the machine's shutdown or the package's upgrade is stopping the service, rather than a person. Those
+// send the same signal, so the unit and the package first leave a mark in the unit's runtime folder.
+func StopsUnattended() bool {
+	folder := os.Getenv("RUNTIME_DIRECTORY")
+	return folder != "" && files.Stat(filepath.Join(folder, "unattended")) != nil
+}
 
 // RunWatchdog reports that the service is alive as long as answers returns in time. Otherwise systemd
 // restarts the service. It returns when ctx ends, or at once without a watchdog.
