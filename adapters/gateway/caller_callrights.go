@@ -41,7 +41,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 		return []need{needAny("/nodes/"+in.Target.Node, "Sys.Console")}, nil
 	case c.Topic == class.Unprotection:
 		return guests("VM.Config.Options"), nil
-	case c.Topic == class.DiskReassign:
+	case c.Topic == class.DiskReassign, c.Topic == class.ReplicationRemoval && in.Target.Guest != nil:
 		return guests("VM.Config.Disk"), nil
 	case c.Topic == class.Restart:
 		return guests("VM.Migrate"), nil

@@ -47,6 +47,8 @@ func readOld(ctx context.Context, s changeReader, c op.Call) (digest string, err
 			c.Old.Set("next-id", option)
 		}
 		return "", err
+	case c.Topic == class.ReplicationRemoval && t.Guest != nil:
+		return readDrives(ctx, s, c)
 	case c.Topic == class.ReplicationRemoval:
 		return "", readNamed(ctx, s, c.At, c.Old, "target")
 	case c.Topic == class.CephCopies:

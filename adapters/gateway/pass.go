@@ -88,6 +88,10 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		return
 	}
 
+	if v.Spares != "" {
+		c = v.Spare(c)
+		setForm(r, c)
+	}
 	if v.Adds != "" {
 		c.Dropped = v.Drops(c)
 		setParam(r, c, v.Adds)

@@ -15,7 +15,8 @@ import (
 // admitUpload reports whether an upload may pass, and otherwise answers it.
 func (g *Gateway) admitUpload(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	// An upload may take hours, and only the connections of known callers are safe from eviction.
-	if _, ok := g.identify(w, r, c); !ok {
+	who, ok := g.identify(w, r, c)
+	if !ok {
 		return false
 	}
 	// Uploads need no CSRF token, so another site could make a signed-in browser replace an ISO image.
@@ -23,14 +24,13 @@ func (g *Gateway) admitUpload(w http.ResponseWriter, r *http.Request, c call.Cal
 		g.refuse(w, r, c, call.Verdict{Why: "Origin: another site has sent this upload: use the page at the gateway's address"})
 		return false
 	}
-	return true
+	return g.sparesFilesInUse(w, r, readForm(r, c), who)
 }
 
 // formStart is how much of an upload is read for its parameters. The host's page and the known tools send the file last.
 const formStart = 8 << 10
 
-// readForm returns a call with the parameters at the start of an upload's body, for the record. The relay still gets the
-// whole body.
+// readForm returns a call with the parameters at the start of an upload's body. The relay still gets the whole body.
 func readForm(r *http.Request, c call.Call) call.Call {
 	_, typ, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || typ["boundary"] == "" {

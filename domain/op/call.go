@@ -83,7 +83,7 @@ func hasRequiredValues(c class.Call, form string) bool {
 			return false
 		}
 	}
-	return true
+	return strings.Contains(form, c.FormHas)
 }
 
 var (

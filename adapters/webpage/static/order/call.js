@@ -52,7 +52,7 @@ export function parseCall(params) {
   const samePath = calls.filter(c => c.method === method && fitPath(c.path, path));
   const pairs = (params.form ?? '').split('&');
   const hasRequiredValues = c => Object.entries(c.must ?? {}).every(([name, only]) => !only || pairs.includes(`${name}=${only}`));
-  const listed = samePath.findLast(hasRequiredValues) ?? samePath[0];
+  const listed = samePath.findLast(c => hasRequiredValues(c) && (params.form ?? '').includes(c.formHas ?? '')) ?? samePath[0];
   if (!listed) throw new Malformed('params.call', 'not a call that people can approve');
   const call = {
     ...listed,

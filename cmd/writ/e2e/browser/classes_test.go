@@ -87,6 +87,9 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 			"method": c.Method, "path": c.Path, "must": c.Must, "may": c.May,
 			"open": c.Open, "title": c.Title, "headline": c.Headline, "losses": c.Losses,
 		}
+		if c.FormHas != "" {
+			members["formHas"] = c.FormHas
+		}
 		if c.Folders != nil {
 			members["folders"], members["foldersAndMore"] = c.Folders, c.FoldersAndMore
 		}

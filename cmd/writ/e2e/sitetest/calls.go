@@ -41,12 +41,19 @@ type HostCalls struct {
 	// Changes are terraform's writes, except for those by which the gateway identifies it.
 	Changes []string
 	Arrives func() // called when one of these arrives; optional
+
+	// Sees is called with each request, if it is set.
+	Sees func(pvesim.Request)
 }
 
 func (c *HostCalls) Note(r pvesim.Request) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.all = append(c.all, r.Method+" "+r.Path+"?"+r.Query)
+	if c.Sees != nil {
+		c.Sees(r)
+	}
+
 	path := strings.TrimPrefix(r.Path, "/api2/json")
 	if r.Method != http.MethodGet && path != "/version" && strings.Contains(r.Header.Get("Authorization"), "terraform@pve!") {
 		c.Changes = append(c.Changes, r.Method+" "+strings.TrimSuffix(path, "/"))
