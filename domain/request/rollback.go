@@ -62,6 +62,8 @@ type Timeline struct {
 	FailedAt             time.Time // that attempt's failure
 	ClosedAt             time.Time // from then on, it couldn't be claimed; see CloseAt
 	HasEffect            bool      // it has succeeded, or failed with an effect
+
+	closedInDoubt bool // the copy that has closed it may already have been an old one
 }
 
 // CloseAt notes an event that ends the order. The earliest one counts. Set ExpiresAt first.
@@ -70,8 +72,22 @@ type Timeline struct {
 // seal proves that an order has expired unused.
 func (t *Timeline) CloseAt(at time.Time) {
 	if !hasPassed(t.ExpiresAt, at) && !precedes(t.ClosedAt, at) {
-		t.ClosedAt = at
+		t.ClosedAt, t.closedInDoubt = at, false
 	}
+}
+
+// VoidAt is CloseAt for a void. It has an epoch if a leader has recorded it that knew of no newer copy of the ledger. Otherwise, the
+// order may have run in such a copy, and only a later seal rules that out.
+func (t *Timeline) VoidAt(at time.Time, hasEpoch bool) {
+	t.CloseAt(at)
+	if t.ClosedAt.Equal(at) {
+		t.closedInDoubt = !hasEpoch
+	}
+}
+
+// WasClosedBefore reports whether the order had ended before the time that a rollback has lost.
+func (t Timeline) WasClosedBefore(r Rollback) bool {
+	return precedes(t.ClosedAt, r.At) && (!t.closedInDoubt || !t.ClosedAt.After(r.sealedAt))
 }
 
 // MayHaveRun reports whether an order may have run in a history that the ledger has lost. It is pure.
@@ -90,7 +106,7 @@ func (all Rollbacks) MayHaveRun(t Timeline) bool {
 // couldRunBefore reports whether the order could run in the time that a rollback has lost.
 func (t Timeline) couldRunBefore(r Rollback) bool {
 	switch {
-	case precedes(t.ClosedAt, r.At):
+	case t.WasClosedBefore(r):
 		return false
 	case t.OrderedAt.IsZero():
 		return r.audience != "" && strings.HasSuffix(t.Audience, "/"+r.audience)

@@ -50,3 +50,19 @@ func TestWhichOrdersMayHaveRunAfterTheBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestVoidOfHaltedCopyProvesNothing(t *testing.T) {
+	hour := func(n int) time.Time { return time.Date(2026, 5, 4, n, 0, 0, 0, time.UTC) }
+	rollbacks := request.Rollbacks{request.NewRollback(op.RollbackAccepted{At: hour(12)}, hour(3), "old")}
+
+	for _, c := range []struct {
+		voidedAt             int
+		hasEpoch, mayHaveRun bool
+	}{{voidedAt: 11, mayHaveRun: true}, {voidedAt: 11, hasEpoch: true}, {voidedAt: 2}} {
+		order := request.Timeline{OrderedAt: hour(1)}
+		order.VoidAt(hour(c.voidedAt), c.hasEpoch)
+		if got := rollbacks.MayHaveRun(order); got != c.mayHaveRun {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}

@@ -41,7 +41,7 @@ func (in *Streams) Timeline() Timeline {
 		}
 	case in.Request.Made != nil:
 		t.OrderedAt = in.Request.Made.At
-		if end := in.Request.End; end != nil {
+		if end := in.Request.End; end != nil && o.Voided == nil { // otherwise the end only follows the void
 			t.CloseAt(HeaderOf(end).At)
 		}
 	case in.Call != nil && !in.Call.Needless:
@@ -52,7 +52,7 @@ func (in *Streams) Timeline() Timeline {
 	}
 
 	if o.Voided != nil {
-		t.CloseAt(o.Voided.At)
+		t.VoidAt(o.Voided.At, o.Voided.Epoch != 0)
 	}
 	return t
 }

@@ -40,6 +40,9 @@ type GuestFact struct {
 	Effect   op.Effect    `json:"effect,omitzero"`
 	Differs  []string     `json:"differs,omitzero"` // the identifying values that weren't as people had signed them
 
+	// NoEpoch marks a void that an old copy of the ledger may have recorded.
+	NoEpoch bool `json:"no_epoch,omitzero"`
+
 	// Attempt is the id of a contested attempt, or of one whose end a late call can contradict. It leads to the order of a contested task.
 	Attempt string `json:"attempt,omitzero"`
 
@@ -146,7 +149,7 @@ func (f *GuestFact) readOp(ev op.Event) bool {
 			})
 		}
 	case *op.Voided:
-		f.By, f.Text = bin.CallerOrNone(e.VoidedBy), e.Reason
+		f.By, f.Text, f.NoEpoch = bin.CallerOrNone(e.VoidedBy), e.Reason, e.Epoch == 0
 	default:
 		return false
 	}

@@ -21,7 +21,7 @@ func (s *Story) addRollbacks(in *request.Streams, rollbacks request.Rollbacks) {
 
 	t := in.Timeline()
 	if !rollbacks.MayHaveRun(t) {
-		wasVoid := !t.ClosedAt.IsZero() && t.ClosedAt.Before(rollbacks[0].At)
+		wasVoid := t.WasClosedBefore(rollbacks[0])
 		if t.OrderedAt.IsZero() && !wasVoid { // the ledger has never seen its document
 			s.Headline += ", as far as this ledger shows; " + restoreNote(rollbacks)
 		}
@@ -80,7 +80,6 @@ func notOnRecord(gaps []Finding, history *gateHistory) error {
 func (o *guestOrder) followTimeline(f *GuestFact) {
 	t := &o.timeline
 	t.Nonce = f.Order
-	closes := f.Type == op.TypeVoided
 
 	switch f.Type {
 	case request.TypeMade, op.TypeStarted:
@@ -91,11 +90,11 @@ func (o *guestOrder) followTimeline(f *GuestFact) {
 		t.HasEffect = true
 	case op.TypeFailed:
 		t.FailedAt, t.HasEffect = f.At, f.Effect != op.EffectNone
-		closes = t.ExpiresAt.IsZero() // a keyless op has no document to repeat
-	}
-
-	if closes {
-		t.CloseAt(f.At)
+		if t.ExpiresAt.IsZero() { // a keyless op has no document to repeat
+			t.CloseAt(f.At)
+		}
+	case op.TypeVoided:
+		t.VoidAt(f.At, !f.NoEpoch)
 	}
 }
 

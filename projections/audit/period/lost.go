@@ -68,7 +68,7 @@ func (row *Operation) followTimeline(e audit.Observed) {
 	case op.TypeSucceeded, op.TypeFailed:
 		t.FailedAt, t.HasEffect = o.Since, o.State != op.StateFailedClean
 	case op.TypeVoided:
-		t.CloseAt(o.Since)
+		t.VoidAt(o.Since, o.Voided != nil && o.Voided.Epoch != 0)
 	}
 }
 

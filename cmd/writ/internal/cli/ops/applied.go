@@ -35,7 +35,7 @@ With an id or a writ file, it answers whether that one was applied. Its exit cod
   3  not yet: it is in flight, or its outcome is unknown
   5  it was not applied, or the file's nonce belongs to another document
   7  it has failed, and may have had an effect; or writ was restored from a backup,
-     and it may have run after that backup`,
+     and it may have run after that backup, as may any id that writ doesn't know`,
 		Example: `  writ applied
   writ applied 6f1c9a0e
   writ --json applied --limit 500`,
@@ -126,7 +126,8 @@ func (a *app) showApplied(ctx context.Context, c *apiclient.Client, given string
 	text, code := appliedVerdict(answer, effect)
 	if code == console.ExitRefused && writ == nil && answer.WasRestored() {
 		if order, _ := c.API().Order(ctx, id, ""); order.Class == "" { // the ledger has never seen its document
-			text += ". But " + apiclient.RestoreNote
+			text = fmt.Sprintf("not known: %s has no attempt on record, but %s", apiclient.BareID(answer.NonceShort), apiclient.RestoreNote)
+			code = console.ExitHostFailed
 		}
 	}
 
