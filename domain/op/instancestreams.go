@@ -1,6 +1,10 @@
 package op
 
-import "time"
+import (
+	"encoding/hex"
+	"strings"
+	"time"
+)
 
 // InstancesStream holds what the instances of a ledger in a database report about themselves.
 const InstancesStream = "instances"
@@ -50,8 +54,8 @@ type InstanceDigests struct {
 	Self       Digest `json:"self"`
 }
 
-// RevocationsStream holds the callers that people have revoked at any instance of a ledger in a database. It is apart from the
-// reports, because each start reads all of it.
+// RevocationsStream holds the callers that people have revoked at any instance. It is apart from the reports, because each start
+// reads all of it.
 const RevocationsStream = "revocations"
 
 // TypeCallerRevoked is the type of CallerRevoked.
@@ -70,4 +74,12 @@ type CallerRevoked struct {
 	NewSecret  Digest    `json:"new_secret,omitzero"` // likewise
 	Instance   string    `json:"instance"`            // on whose machine the command ran
 	At         time.Time `json:"at"`
+}
+
+// Tag identifies what has ended, in the name of its trace on the host: the entry, or with NewSecret its old secret. It is part of
+// that format.
+func (e CallerRevoked) Tag() string {
+	ended := []string{"writ revoked", e.Name, e.Credential, e.Created.UTC().Format(time.RFC3339Nano), e.OldSecret.String()}
+	digest := DigestOf([]byte(strings.Join(ended, "\x00")))
+	return hex.EncodeToString(digest[:8])
 }

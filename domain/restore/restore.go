@@ -1,6 +1,6 @@
 // Package restore makes people's decisions survive an older copy of the ledger.
 //
-//   - [Traces] leaves a trace on the host for each keep, freeze and policy, and for each order that is added or voided.
+//   - [Traces] leaves a trace on the host for each keep, freeze, policy and revocation, and for each order that is added or voided.
 //   - [Unwitnessed] finds the traces that a copy lacks. The service then halts.
 //   - [Compare] works out what the copy has lost, and [Comparison.Record] records that again.
 //   - The request desk then adopts the guests that the copy doesn't know, and checks those that couldn't be read.
@@ -154,6 +154,10 @@ func (c Comparison) Warnings() (all []string) {
 		all = append(all, "people kept volumes after this copy was made, and they stay kept")
 	}
 
+	if len(RevokedCallers(c.Attempts)) >= trace.MaxRevocations {
+		all = append(all, fmt.Sprintf("the host only remembers the last %d revocations, and this copy lacks them all. "+
+			"Check writ token ls and writ gateway client ls, and repeat the earlier ones", trace.MaxRevocations))
+	}
 	if len(c.Retired) > 0 {
 		all = append(all, "people retired keys after this copy was made, so the policy file revokes them again")
 	}

@@ -120,9 +120,10 @@ var (
 	anyText     = regexp.MustCompile(`^[ -~]+$`)
 	// AttemptTokenForm matches the name of an attempt's token.
 	AttemptTokenForm = regexp.MustCompile(`^w-[0-9a-f]{40}-[1-9][0-9]{0,8}$`)
-	// EntryTokenForm matches the name of a token that stands for a keep, a void, a late no, a freeze or a policy. It never gets rights.
+	// EntryTokenForm matches the name of a token that stands for a keep, a void, a late no, a freeze, a policy or a revocation.
+	// It never gets rights.
 	EntryTokenForm = regexp.MustCompile(`^[kn]-(?:guest-[1-9][0-9]{2,8}(?:-[0-9a-f]{16})?|(?:op|no|standing)-[0-9a-f]{32,}|standing|` +
-		`policy(?:\.(?:key|person)\.[0-9a-f]{16})?)-r[0-9]{1,19}-[0-9a-f]{16}$`)
+		`policy(?:\.(?:key|person)\.[0-9a-f]{16})?|revocations\.caller\.[0-9a-f]{16})-r[0-9]{1,19}-[0-9a-f]{16}$`)
 	anyNotes = regexp.MustCompile(`(?s).*`)
 	// keptForm matches a text that ends in the line of a guest that was kept.
 	keptForm = regexp.MustCompile(`(?s)\A.*Kept by writ \([0-9a-f]{8}\)\.\z`)

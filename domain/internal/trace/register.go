@@ -16,6 +16,9 @@ import (
 // MaxKeeps limits the traces of keeps to about a fifth of the host's file of users. The oldest go first.
 const MaxKeeps = 500
 
+// MaxRevocations does the same for the traces of revoked callers, which are less than half as long.
+const MaxRevocations = 500
+
 var errMissing = errors.New("a trace is missing")
 
 // Witness makes sure that the host has a trace of an event, and removes the traces that are then redundant. It is idempotent, and
@@ -121,7 +124,8 @@ func (r register) needed(ctx context.Context, traces []Trace) (all []Trace, _ er
 	// The trace of a policy comes before those of its keys.
 	slices.SortStableFunc(traces, func(a, b Trace) int { return cmp.Or(cmp.Compare(b.position, a.position), cmp.Compare(a.Key, b.Key)) })
 
-	newest, subjects, keeps := newestRecorded(traces), make(map[string]bool), 0
+	newest, subjects := newestRecorded(traces), make(map[string]bool)
+	keeps, revocations := 0, 0
 	names := make(map[string]bool)
 	for _, t := range traces {
 		ended, err := t.hasEnded(ctx, r.store)
@@ -133,14 +137,19 @@ func (r register) needed(ctx context.Context, traces []Trace) (all []Trace, _ er
 		}
 
 		t.Lasting = t.Lasting && !ended // this renames the trace, so that a restore doesn't repeat the ended decision
-		lasts := t.Lasting && !subjects[t.Stream+t.Key]
+		subject := t.Stream + t.Key + t.Caller
+		lasts := t.Lasting && !subjects[subject]
 		// A lost policy has the position of its acceptance, but people may have changed the halted copy's policy before that.
 		if lasts && !(t.lost && t.IsPolicy()) {
-			subjects[t.Stream+t.Key] = true
+			subjects[subject] = true
 		}
 		if lasts && t.IsKeep() {
 			keeps++
 			lasts = keeps <= MaxKeeps
+		}
+		if lasts && t.Caller != "" {
+			revocations++
+			lasts = revocations <= MaxRevocations
 		}
 
 		if (lasts || t.position >= newest) && !names[t.name()] {

@@ -1,5 +1,6 @@
 // Package trace leaves an entry on the host for each decision that an older copy of the ledger must not act without: a keep, a freeze,
-// a policy, and an order that was added or voided. Such a decision launches nothing, so the host has no attempt for it.
+// a policy, a revocation, and an order that was added or voided. Such a decision launches nothing, so the host has no
+// attempt for it.
 //
 // Package restore is the entry point. This package is separate only because package leader has released names for it.
 package trace
@@ -28,6 +29,8 @@ type Trace struct {
 	// Key is the [gate.Key.Tag] of a key that the policy has retired, if any. PersonLeft means that its holder was removed.
 	Key        string
 	PersonLeft bool
+	// Caller is the [op.CallerRevoked.Tag] of a token, secret or client that people have revoked, if any.
+	Caller string
 
 	revision uint64
 	digest   string
@@ -38,7 +41,7 @@ type Trace struct {
 	cleanupOnly bool   // the event leaves no trace, but may have ended one
 }
 
-var traceForm = regexp.MustCompile(`!([kn])-([^.]+)(?:\.(key|person)\.([0-9a-f]{16}))?-r(\d+)-([0-9a-f]{16})$`)
+var traceForm = regexp.MustCompile(`!([kn])-([^.]+)(?:\.(key|person|caller)\.([0-9a-f]{16}))?-r(\d+)-([0-9a-f]{16})$`)
 
 // Parse parses the full name of a credential. It returns false if the credential is no trace.
 func Parse(credential string) (Trace, bool) {
@@ -47,10 +50,13 @@ func Parse(credential string) (Trace, bool) {
 		return Trace{}, false
 	}
 	revision, _ := strconv.ParseUint(m[5], 10, 63) // on overflow this is the maximum, which no stream reaches
-	return Trace{
-		Lasting: m[1] == "k", Stream: m[2], PersonLeft: m[3] == "person", Key: m[4],
-		revision: revision, digest: m[6], credential: credential,
-	}, true
+	t := Trace{Lasting: m[1] == "k", Stream: m[2], revision: revision, digest: m[6], credential: credential}
+	if m[3] == "caller" {
+		t.Caller = m[4]
+	} else {
+		t.Key, t.PersonLeft = m[4], m[3] == "person"
+	}
+	return t, true
 }
 
 func (t Trace) name() string {
@@ -58,9 +64,12 @@ func (t Trace) name() string {
 	if t.Lasting {
 		kind = "k"
 	}
-	if t.PersonLeft {
+	switch {
+	case t.Caller != "":
+		subject += ".caller." + t.Caller
+	case t.PersonLeft:
 		subject += ".person." + t.Key
-	} else if t.Key != "" {
+	case t.Key != "":
 		subject += ".key." + t.Key
 	}
 	return fmt.Sprintf("%s-%s-r%d-%s", kind, subject, t.revision, t.digest)
@@ -80,6 +89,8 @@ func kindOf(e eventstore.Recorded) (traced, lasting bool) {
 		return true, true
 	case gate.TypeLoaded: // every copy has the first policy
 		return e.Stream == gate.PolicyStream && e.Revision > 0, true
+	case op.TypeCallerRevoked:
+		return callerIn(e) != "", true
 	case op.TypeLateNo, bin.TypeReplaced, standingname.TypeMade, standingname.TypeVoided:
 		return true, false
 	case op.TypeVoided: // an older copy would repeat the service's own voids, such as at an expiry
@@ -87,6 +98,18 @@ func kindOf(e eventstore.Recorded) (traced, lasting bool) {
 		return op.Unmarshal(e.Data, &voided) == nil && bin.IsCaller(voided.VoidedBy), false
 	}
 	return false, false
+}
+
+// callerIn returns the tag of the caller that an event revokes; empty if it revokes none.
+func callerIn(e eventstore.Recorded) string {
+	var revoked op.CallerRevoked
+	if e.Stream != op.RevocationsStream || e.Type != op.TypeCallerRevoked || op.Unmarshal(e.Data, &revoked) != nil {
+		return ""
+	}
+	if isFirstSecret := revoked.NewSecret != (op.Digest{}) && revoked.OldSecret == (op.Digest{}); isFirstSecret {
+		return "" // its tag would be that of the whole entry
+	}
+	return revoked.Tag()
 }
 
 // Subject returns the key under which an [Index] stores an event. It returns false if the event leaves no trace.
@@ -102,7 +125,10 @@ func Subject(e eventstore.Recorded) (string, bool) {
 
 func traceOf(e eventstore.Recorded) Trace {
 	_, lasting := kindOf(e)
-	return Trace{Stream: string(e.Stream), Lasting: lasting, revision: uint64(e.Revision), digest: digestOf(e), position: e.Position}
+	return Trace{
+		Stream: string(e.Stream), Lasting: lasting, Caller: callerIn(e),
+		revision: uint64(e.Revision), digest: digestOf(e), position: e.Position,
+	}
 }
 
 // IsKeep reports whether the trace stands for the keep of a guest or a volume.

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A Ref locates an event that leaves a trace.
@@ -167,9 +168,27 @@ func (t *Traces) findEarlier(ctx context.Context) error {
 		return err
 	}
 
-	t.own = append(t.own, earlier...)
+	revocations, err := t.findRevocations(ctx)
+	if err != nil {
+		return err
+	}
+
+	t.own = slices.Concat(t.own, earlier, revocations)
 	t.compared, t.confirmed = true, len(t.own) == 0
 	return nil
+}
+
+// findRevocations returns the traces of all revoked callers. Their stream is short, so they need no index.
+func (t *Traces) findRevocations(ctx context.Context) (all []Trace, _ error) {
+	for e, err := range t.register.store.ReadStream(ctx, op.RevocationsStream, 0) {
+		if err != nil && !errors.Is(err, eventstore.ErrStreamNotFound) {
+			return nil, err
+		}
+		if callerIn(e) != "" {
+			all = append(all, traceOf(e))
+		}
+	}
+	return all, nil
 }
 
 // catchUp reads the new events, and returns the traces that the host may lack.

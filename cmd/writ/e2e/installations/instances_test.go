@@ -330,10 +330,8 @@ func TestEmbeddedLedgerGainsNoEventAboutInstances(t *testing.T) {
 		w.stopAll()
 		w.startAll()
 		w.wantLeader("one")
-		for _, stream := range []eventstore.StreamID{op.InstancesStream, op.RevocationsStream} {
-			if _, err := w.at.Service.Store.Head(w.T.Context(), stream); !errors.Is(err, eventstore.ErrStreamNotFound) {
-				w.T.Errorf("stream %s: got %v, want none", stream, err)
-			}
+		if _, err := w.at.Service.Store.Head(w.T.Context(), op.InstancesStream); !errors.Is(err, eventstore.ErrStreamNotFound) {
+			w.T.Errorf("got %v, want no stream", err)
 		}
 	})
 }

@@ -37,6 +37,16 @@ type Revocations struct {
 	replaced map[secret]bool
 	newest   map[entry]op.Digest // the id of each token's last new secret
 	next     eventstore.Revision
+	tags     map[string]bool // of the revocations that the stream may lack
+}
+
+// WithTags returns the revocations with others that are only known by their op.CallerRevoked.Tag, as after a restore.
+func (r Revocations) WithTags(tags []string) Revocations {
+	r.tags = copyOf(r.tags)
+	for _, tag := range tags {
+		r.tags[tag] = true
+	}
+	return r
 }
 
 // Read returns the revocations with those that were recorded since. After an error, it returns as many as it could read.
@@ -88,11 +98,18 @@ func copyOf[K comparable, V any](m map[K]V) map[K]V {
 }
 
 // Count returns how many entries and secrets have ended. It never falls.
-func (r Revocations) Count() int { return len(r.entries) + len(r.replaced) }
+func (r Revocations) Count() int { return len(r.entries) + len(r.replaced) + len(r.tags) }
 
 // HasToken reports whether an entry of the tokens is revoked.
 func (r Revocations) HasToken(name string, created time.Time) bool {
-	return r.entries[entry{name: name, created: stamp(created)}]
+	return r.entries[entry{name: name, created: stamp(created)}] || r.tags[op.CallerRevoked{Name: name, Created: created}.Tag()]
+}
+
+// hasSecret reports whether a token's secret, given by its digest, was replaced.
+func (r Revocations) hasSecret(name string, created time.Time, digest op.Digest) bool {
+	id := secretID(digest)
+	isTagged := id != (op.Digest{}) && r.tags[op.CallerRevoked{Name: name, Created: created, OldSecret: id}.Tag()]
+	return isTagged || r.replaced[secret{entry{name: name, created: stamp(created)}, id}]
 }
 
 // ValidTokens returns the tokens that aren't revoked. A token with a replaced secret stays for its browsers and passkeys, with a digest
@@ -101,7 +118,7 @@ func (r Revocations) ValidTokens(all []route.Token) []route.Token {
 	valid := slices.DeleteFunc(slices.Clone(all), func(t route.Token) bool { return r.HasToken(t.Name, t.Created) })
 
 	for i, t := range valid {
-		if r.replaced[secret{entry{name: t.Name, created: stamp(t.Created)}, secretID(t.SHA256)}] {
+		if r.hasSecret(t.Name, t.Created, t.SHA256) {
 			valid[i].SHA256[0] ^= 1 // not the digest of a fixed text, which would then be a secret
 		}
 	}
@@ -114,5 +131,6 @@ func (r Revocations) ValidClients(all *config.GatewayClients) *config.GatewayCli
 }
 
 func (r Revocations) hasClient(c config.GatewayClient) bool {
-	return r.entries[entry{c.Name, c.Credential, stamp(c.Created)}]
+	tag := op.CallerRevoked{Name: c.Name, Credential: c.Credential, Created: c.Created}.Tag()
+	return r.entries[entry{c.Name, c.Credential, stamp(c.Created)}] || r.tags[tag]
 }

@@ -56,6 +56,7 @@ func (r rollbackChecks) foreignAttempts(ctx context.Context) ([]string, error) {
 	if err != nil || len(at) == 0 {
 		return nil, err
 	}
+	s.revocations.addTags(restore.RevokedCallers(at)) // an old copy still answers its callers while it is halted
 
 	dropKnown := func(view projections.ViewReader, _ eventstore.Cursor) error {
 		at = slices.DeleteFunc(at, func(c string) bool {

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,7 @@ const (
 	vetoesTimeout = 3 * time.Second
 )
 
-// vetoes leaves a trace on the host for each keep, freeze, policy, and added or voided order.
+// vetoes leaves a trace on the host for each keep, freeze, policy, revocation, and added or voided order.
 type vetoes struct {
 	service *Service
 	traces  *restore.Traces // nil without a service user
@@ -54,7 +55,13 @@ func (v *vetoes) sync(ctx context.Context) error {
 	if listed := v.listed.Swap(nil); listed != nil {
 		v.traces.Compare(*listed)
 	}
-	return v.traces.Sync(ctx, v.service.Engine.LeadsNewestCopy())
+
+	var unrecorded error
+	mayWrite := v.service.Engine.LeadsNewestCopy()
+	if mayWrite {
+		unrecorded = v.service.revocations.recordNoted(ctx)
+	}
+	return errors.Join(unrecorded, v.traces.Sync(ctx, mayWrite))
 }
 
 // witness writes the trace of a guest's event at once.
@@ -77,6 +84,8 @@ func (v *vetoes) drain() func(context.Context) error {
 		if !mayWrite {
 			return nil
 		}
+
+		_ = v.service.revocations.recordNoted(ctx) // the notes stay for the next start
 		if missing, _ := v.traces.Missing(ctx); missing {
 			_ = v.traces.Sync(ctx, true) // the next leader tries again
 		}

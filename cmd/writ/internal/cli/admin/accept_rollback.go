@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -142,6 +143,11 @@ func (a *app) acceptCopy(
 	if err := ledger.RevokeTokensOfRemoved(ctx, store, c, since, a.Now()); err != nil {
 		return "", err
 	}
+	if warnings, err = instances.RevokeAgain(c, since); err != nil {
+		return "", err
+	}
+	console.PrintWarnings(a.Err, warnings)
+
 	if unfinished {
 		if err := notice.SkipToEnd(ctx, store, clock.System{}); err != nil {
 			return "", err

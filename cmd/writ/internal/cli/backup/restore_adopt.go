@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -66,6 +67,11 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err := errors.Join(r.conf.EndSignIns(), ledger.RevokeTokensOfRemoved(ctx, store, r.conf, since, r.Now())); err != nil {
 		return err
 	}
+	if warnings, err = instances.RevokeAgain(r.conf, since); err != nil {
+		return err
+	}
+	r.result.Warnings = append(r.result.Warnings, warnings...)
+
 	if err := r.listAccess(); err != nil {
 		return err
 	}
