@@ -37,10 +37,10 @@ func (g *Gateway) whyUploadHarms(r *http.Request, c call.Call, who Caller) (op.O
 	switch {
 	case !strings.Contains(r.Header.Get("Content-Type"), "boundary="):
 		return op.Obstacle{}, nil // the host refuses it
-	case content == "" || name == "":
+	case name == "":
 		return op.Because("filename: writ can't see which file this upload may replace: begin the form with content, and then the file"), nil
 	case !slices.Contains(uploadContents, content):
-		return op.Obstacle{}, nil // likewise
+		return op.Obstacle{}, nil // the host refuses it, also if content only follows the file (pve-http-server AnyEvent.pm)
 	}
 
 	ctx, part := r.Context(), strings.Split(c.Path, "/")
@@ -53,7 +53,12 @@ func (g *Gateway) whyUploadHarms(r *http.Request, c call.Call, who Caller) (op.O
 		return op.Obstacle{}, err
 	}
 
-	path := fmt.Sprintf("/nodes/%s/storage/%s/content/%[2]s:%s/%s", node, storage, content, name)
+	return g.whyFileMustStay(r, who, fmt.Sprintf("/nodes/%s/storage/%s/content/%[2]s:%s/%s", node, storage, content, name))
+}
+
+// whyFileMustStay returns why a caller may not replace the file at a path of the API, or no obstacle.
+func (g *Gateway) whyFileMustStay(r *http.Request, who Caller, path string) (op.Obstacle, error) {
+	ctx := r.Context()
 	deletion := call.Judge(call.Call{Method: http.MethodDelete, Path: path, Params: call.Params{}})
 	file := deletion.Intent.Target
 	if !deletion.DeletesFile || g.filePasses(r, file) { // without DeletesFile, the name is no valid id

@@ -21,10 +21,11 @@ const (
 
 // Add records a signed standing order. It may be repeated.
 func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, error) {
-	return d.AddAs(ctx, by, by, envelope)
+	return d.AddAs(ctx, by, "", envelope)
 }
 
-// AddAs is Add for a caller that acts for a person. If the order's role demands a second person, that one can't be its only signer.
+// AddAs is Add for a caller that acts for a known person. If the order's role demands a second person, the known one can't be its
+// only signer.
 func (d *Desk) AddAs(ctx context.Context, by, person string, envelope []byte) (Shown, error) {
 	epoch, err := d.checkAccepting()
 	if err != nil {

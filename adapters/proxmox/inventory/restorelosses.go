@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
@@ -91,7 +92,7 @@ func (cl *Cluster) thickShortages(
 			continue
 		}
 
-		free, err := cl.freeSpace(ctx, seen.Node, s.Name)
+		free, err := cl.freeSpace(ctx, seen.Node, s.Name, needed-freed)
 		if err != nil {
 			return shortages, fmt.Errorf("the room on storage %s can't be read: %w", s.Name, briefly(err))
 		}
@@ -103,8 +104,29 @@ func (cl *Cluster) thickShortages(
 	return shortages, nil
 }
 
-// freeSpace asks a node how many bytes are free on a storage for disks. The cluster's list can be minutes old.
-func (cl *Cluster) freeSpace(ctx context.Context, node, storage string) (int64, error) {
+// confirmRoomTimeout limits the wait for a node if its last report has enough room.
+const confirmRoomTimeout = 5 * time.Second
+
+// freeSpace returns how many bytes are free on a storage for disks. It asks the node, because the cluster's list can be minutes old.
+// But the node first waits for each share that is off. So if it doesn't answer, a last report with the wanted room counts.
+func (cl *Cluster) freeSpace(ctx context.Context, node, storage string, wanted int64) (int64, error) {
+	reports, _ := cl.StorageUses(ctx) // without them, only the node's answer counts
+	i := slices.IndexFunc(reports, func(u StorageUse) bool {
+		return u.Node == node && u.Storage == storage && int64(u.Size-u.Used) >= wanted
+	})
+	if i < 0 {
+		return cl.askForFreeSpace(ctx, node, storage)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, confirmRoomTimeout)
+	defer cancel()
+	if free, err := cl.askForFreeSpace(ctx, node, storage); err == nil {
+		return free, nil
+	}
+	return int64(reports[i].Size - reports[i].Used), nil
+}
+
+func (cl *Cluster) askForFreeSpace(ctx context.Context, node, storage string) (int64, error) {
 	rows, err := cl.nodeStorages(ctx, node)
 	if err != nil {
 		return 0, err

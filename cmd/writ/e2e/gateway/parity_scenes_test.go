@@ -250,6 +250,7 @@ const unusedOf300 = "local-lvm:vm-300-disk-7"
 func (s scene) newStage(t *testing.T) *stage {
 	t.Helper()
 	st := &stage{World: newCallSite(t, "pve1", "pve2"), scene: s, approved: map[op.Nonce]bool{}}
+	letBobWorkAlone(st.World)
 	editPolicy(st.World, strings.NewReplacer(
 		", undo: 14d", map[bool]string{false: ", undo: 1s"}[s.state.noUndo],
 		"allow: [", shellRole+"{classes: [storage-wipe], on: {storages: [tank, used, vms, vg1, vg2, data, big, sdg]}}, ",

@@ -82,6 +82,7 @@ type maintenance struct {
 func newMaintenance(t *testing.T) *maintenance {
 	t.Helper()
 	w := newCallSite(t, "pve1", "pve2")
+	letBobWorkAlone(w)
 	editPolicy(w, strings.NewReplacer("[local, local-lvm, tank]", `["*"]`, "backup-delete]",
 		"backup-delete, storage-wipe]", "topics: [", "topics: [shell, ").Replace)
 	aMinuteAgo(w, func() {

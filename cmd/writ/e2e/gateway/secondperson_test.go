@@ -29,6 +29,12 @@ func replaceInPolicy(w *servicetest.World, pairs ...string) {
 	sitetest.NoError(w.T, err)
 }
 
+// letBobWorkAlone lets bob approve what root@pam asks for. The service must not be started yet.
+func letBobWorkAlone(w *servicetest.World) {
+	w.T.Helper()
+	editPolicy(w, strings.NewReplacer("quorum: 1,", "quorum: 1, requester_counts: true,").Replace)
+}
+
 // addCarol gives the role a second holder.
 func addCarol(w *servicetest.World) signedop.Signer {
 	w.T.Helper()
