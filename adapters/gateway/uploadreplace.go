@@ -33,7 +33,7 @@ func (g *Gateway) sparesFilesInUse(w http.ResponseWriter, r *http.Request, c cal
 }
 
 func (g *Gateway) whyUploadHarms(r *http.Request, c call.Call, who Caller) (op.Obstacle, error) {
-	content, name := c.Params.Get("content"), storedName(c.Params.Get("filename"))
+	content, name := strings.TrimSpace(c.Params.Get("content")), storedName(strings.TrimSpace(c.Params.Get("filename")))
 	switch {
 	case !strings.Contains(r.Header.Get("Content-Type"), "boundary="):
 		return op.Obstacle{}, nil // the host refuses it

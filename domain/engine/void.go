@@ -108,6 +108,9 @@ func answerWithoutVoid(o *op.Op, hasLateNo bool) job.Answer {
 func (e *Engine) voidEvents(o op.Op, by, reason string) (_ []op.Event, left string) {
 	h := e.voidHeader(o) // one time for the whole append, whose events must not go back in time
 	voided := &op.Voided{Header: h, Reason: journal.FitText(reason), VoidedBy: journal.FitName(by)}
+	if e.suspension.MayBeOldCopy() {
+		voided.Epoch = 0 // as a standby's. Readers then don't conclude that the order has never run in a newer copy
+	}
 
 	mayEndAttempt := o.State == op.StateStarted && !o.Keyless() && bin.IsCaller(by) && h.Epoch != 0
 	switch {

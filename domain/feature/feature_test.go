@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -257,5 +258,14 @@ func TestCheckKnownNamesNewerVersion(t *testing.T) {
 	}
 	if err := feature.CheckKnown(used); err == nil || !strings.Contains(err.Error(), `a newer writ ("9.0")`) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestCallThatTurnsReplicationOffIsAFeature(t *testing.T) {
+	for form, want := range map[string]bool{"scsi0=tank%3Avm-100-disk-0%2Creplicate%3D0": true, "protection=0": false} {
+		got := feature.Of(client.TypeOrdered, []byte(`{"intent":{"params":{"form":"`+form+`"}}}`))
+		if slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "replicate-off" }) != want {
+			t.Errorf("%s: got %v", form, got)
+		}
 	}
 }
