@@ -130,9 +130,9 @@ func New(version string, now func() time.Time) *Metrics {
 	return m
 }
 
-// Handler serves the metrics, to at most two scrapes at a time.
+// Handler serves the metrics. Concurrent scrapes share one collection, so readers of the web page can't crowd out Prometheus.
 func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 2, ErrorHandling: promhttp.ContinueOnError})
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{CoalesceGather: true, ErrorHandling: promhttp.ContinueOnError})
 }
 
 // Request implements httpapi.Observer.
