@@ -52,6 +52,10 @@ func (p prefilter) hasPart(line []byte) bool {
 // partOf returns a text that is part of every matching call or its result. It is nil if there is none, or if JSON could
 // write it in another way. That of a search is in lower case.
 func partOf(q change.Query) []byte {
+	if q.Search != "" && len(q.Lives) > 0 { // the guest may have another name in the call
+		return nil
+	}
+
 	user, _, _ := strings.Cut(q.Person, "!") // the token is in another member
 	for _, text := range []string{strings.ToLower(q.Search), user, q.Node} {
 		plain := strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.@/:=") == ""

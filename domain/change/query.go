@@ -14,7 +14,8 @@ type Query struct {
 	Node     string
 	Person   string // a user, with or without the realm; a user's token; or a client
 	Search   string // in any member that people read, regardless of case
-	// Name is a guest's whole name, regardless of case. A change also matches it if it falls into one of Lives.
+	// Name is a guest's whole name, regardless of case. A change also matches it if it falls into one of Lives. Without a Name,
+	// such a change matches Search.
 	Name  string
 	Lives []Life
 	// From (inclusive) and Until (exclusive) limit when the change began. Zero: no limit.
@@ -70,7 +71,8 @@ func (q *Query) Matches(c *Change) bool {
 		return false
 	}
 
-	return q.Search == "" || c.contains(strings.ToLower(q.Search))
+	isOfSearchedGuest := q.Name == "" && slices.ContainsFunc(q.Lives, c.isDuring)
+	return q.Search == "" || isOfSearchedGuest || c.contains(strings.ToLower(q.Search))
 }
 
 // people returns the names under which a caller is known.

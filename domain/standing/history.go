@@ -184,6 +184,7 @@ func (r Registry) next(e Event) (Registry, error) {
 		}
 		if r.Frozen != nil {
 			r.earlier = new(freezeOf(r))
+			r.earlier.replaced = r.IsFrozen()
 			r.earlier.Frozen, r.earlier.Until = false, cmp.Or(r.earlier.Until, e.At)
 		}
 		r.Frozen, r.Unfrozen = e, nil

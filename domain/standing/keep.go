@@ -224,6 +224,21 @@ type Freeze struct {
 	At      time.Time
 	Until   time.Time // when it ended, or the next one replaced it; zero while it lasts
 	Earlier *Freeze   // nil if this is the first
+
+	replaced bool // the next one began before people had ended it
+}
+
+// InForce returns the freezes that people haven't ended, oldest first. The end of the newest one ends them all.
+func (f Freeze) InForce() []Freeze {
+	if !f.Frozen {
+		return nil
+	}
+
+	all := []Freeze{f}
+	for earlier := f.Earlier; earlier != nil && earlier.replaced; earlier = earlier.Earlier {
+		all = append([]Freeze{*earlier}, all...)
+	}
+	return all
 }
 
 func freezeOf(r Registry) Freeze {

@@ -185,6 +185,9 @@ func TestVoidFreezeAndPolicyApplyAtOnce(t *testing.T) {
 		if f, err = s.Desk.Freeze(context.Background(), "desk", "another incident"); err != nil || f.Number != 2 {
 			t.Fatalf("freeze again: %+v, %v", f, err)
 		}
+		if all := f.InForce(); len(all) != 2 || all[0].Reason != "an incident" {
+			t.Errorf("got the freezes %+v, want both", all)
+		}
 		if _, err := s.Desk.Unfreeze(context.Background(), "laptop", early); err == nil ||
 			!strings.Contains(err.Error(), "they were frozen again") {
 			t.Errorf("what was signed for the first freeze has ended the second one: %v", err)
@@ -193,6 +196,13 @@ func TestVoidFreezeAndPolicyApplyAtOnce(t *testing.T) {
 			t.Fatalf("end the freeze: %+v, %v", f, err)
 		}
 		s.want(a, job.Succeeded, "")
+
+		if f, err = s.Desk.Freeze(context.Background(), "desk", "a later incident"); err != nil || len(f.InForce()) != 1 {
+			t.Fatalf("got the freezes %+v and %v, want none that has ended", f.InForce(), err)
+		}
+		if _, err = s.Desk.Unfreeze(context.Background(), "laptop", s.SignUnfreeze(3)); err != nil {
+			t.Fatal(err)
+		}
 
 		b := s.guest(106)
 		revoked := standingtest.Policy()

@@ -201,7 +201,8 @@ func (d *Decision) matches(q *Query) bool {
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):
 		return false
-	case len(q.Search) >= minIDSearch && strings.HasPrefix(string(d.Nonce), strings.ToLower(q.Search)):
+	case len(q.Search) >= minIDSearch && strings.HasPrefix(string(d.Nonce), strings.ToLower(q.Search)),
+		q.searchFinds(d.Nonce):
 		return true
 	}
 	texts := append([]string{d.Text, d.Detail}, d.By...)

@@ -35,6 +35,8 @@ func (q *Query) omits(ctx context.Context, view projections.ViewReader, r *row) 
 	if err := withdrawn.parse(data); err != nil {
 		return false, err
 	}
-	o := withdrawn.op()
-	return q.OpID == "" && !o.Began.Before(q.From) && q.matches(&o), nil
+
+	o, anyOutcome := withdrawn.op(), *q
+	anyOutcome.Outcomes = nil
+	return q.OpID == "" && !o.Began.Before(q.From) && anyOutcome.matches(&o), nil
 }

@@ -37,8 +37,8 @@ type Query struct {
 
 	Name string // of the guest, regardless of case
 	ID   string // the beginning of the nonce
-	// Orders and Lives extend Name to what happened while its guests had other names. Orders has the first 8 digits of nonces. Lives is
-	// for the lists of changes.
+	// Orders and Lives extend Name to what happened while its guests had other names. Without a Name, they extend Search. Orders has
+	// the first 8 digits of nonces. Lives is for the lists of changes.
 	Orders map[string]bool
 	Lives  []change.Life
 	// Selects is a further filter, for what the view doesn't know. It only runs for ops that pass all other filters. Optional.
@@ -58,6 +58,7 @@ type Query struct {
 	// PageEnds ends a page of decisions early, before the first one that is older. Optional.
 	PageEnds time.Time
 	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
+	// Outcomes doesn't count for that, so that a keep never has two outcomes.
 	KeepsOnce bool
 	// ByEffect sorts and selects an op by its Retried, if it has one. Paging can then miss an op that takes effect meanwhile.
 	ByEffect bool
@@ -298,7 +299,7 @@ func (q *Query) matchesButPerson(o *Op) bool {
 		!q.matchesVMID(o.Target),
 		q.Name != "" && !strings.EqualFold(o.Name, q.Name) && !q.hasOrder(o.Nonce),
 		!strings.HasPrefix(string(o.Nonce), q.ID),
-		q.Search != "" && !o.contains(strings.ToLower(q.Search)),
+		q.Search != "" && !o.contains(strings.ToLower(q.Search)) && !q.searchFinds(o.Nonce),
 		q.Identity != "" && o.Identity != q.Identity,
 		q.Node != "" && o.Node != q.Node && o.Target.Node != q.Node,
 		q.Signer != "" && !slices.Contains(o.Signers, q.Signer):
@@ -312,6 +313,9 @@ func (q *Query) matchesVMID(t op.Target) bool {
 }
 
 func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), minIDSearch)])] }
+
+// searchFinds reports whether Search is a name that the guest of an order has had.
+func (q *Query) searchFinds(n op.Nonce) bool { return q.Name == "" && q.hasOrder(n) }
 
 // everFailed needs no history: only a failure leads to another attempt, and a void keeps the kind of the failure before it.
 func (o *Op) everFailed() bool { return o.Attempt > 1 || o.Kind != "" }

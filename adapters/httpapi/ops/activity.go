@@ -178,7 +178,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
 
-	if in.Cursor != "" && in.unfollowed != nil { // the list could end early
+	if in.Cursor != "" && q.Name != "" && in.unfollowed != nil { // the list could end early
 		return nil, a.Fault(ctx, "follow a guest's renames", in.unfollowed)
 	}
 
@@ -348,14 +348,15 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 	if err != nil {
 		return p, errActivityCursor
 	}
-	of := changeQuery(q)
 	page, err := outside.List(ctx, a.Ledger, eventstore.Revision(before))
 	for _, r := range page.Reports {
 		// The service notices a destroy late, so the time of the task counts.
 		during := func(l change.Life) bool {
 			return l.VMID == r.Target.Owner() && r.Time.After(l.From) && (l.Until.IsZero() || !r.Time.After(l.Until))
 		}
-		named := q.Name == "" || strings.EqualFold(r.Name, q.Name) || slices.ContainsFunc(q.Lives, during)
+		isFollowed := slices.ContainsFunc(q.Lives, during)
+		named := q.Name == "" || strings.EqualFold(r.Name, q.Name) || isFollowed
+		of := outsideQuery(q, isFollowed)
 		if named && r.Matches(&of) {
 			p.items = append(p.items, datedItem{ActivityItem{Outside: new(destroyedOf(r.Destroyed))}, r.At, fmt.Sprint(r.Revision + 1)})
 		}
@@ -364,6 +365,21 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 		p.next, p.rest = fmt.Sprint(page.Next), page.Oldest
 	}
 	return p, err
+}
+
+// outcomeBypassed is a filter for everything that has happened outside writ, whatever its own outcome.
+const outcomeBypassed status.Outcome = "bypassed"
+
+// outsideQuery is changeQuery for something that has happened outside writ. isFollowed says that its guest has had the name in q.
+func outsideQuery(q status.Query, isFollowed bool) change.Query {
+	of := changeQuery(q)
+	if slices.Contains(q.Outcomes, outcomeBypassed) {
+		of.Outcomes = nil
+	}
+	if isFollowed && q.Name == "" {
+		of.Search = ""
+	}
+	return of
 }
 
 // changeQuery returns the filters that apply to changes. An outcome that only ops can have matches no change.

@@ -62,6 +62,8 @@ type Config struct {
 	Plan func(ctx context.Context, in op.Intent) (op.Plan, error)
 	// PlanBackups returns a plan that only has a guest's backups; nil disables the route.
 	PlanBackups func(ctx context.Context, vmid int) (op.Plan, error)
+	// BinDay is [request.Desk.BinDay]; optional.
+	BinDay func(ctx context.Context, by request.Caller, target op.Target, role string) (time.Time, error)
 	// ReadTarget reads the target of a new order, so that a plan can say what a writ must expect; optional.
 	ReadTarget func(ctx context.Context, in op.Intent) (op.Observed, error)
 	// Warnings returns warnings about a writ under the current policy; optional.

@@ -43,7 +43,7 @@ type Filter struct {
 	route.Query
 
 	State    []string `query:"state" nullable:"false" maxItems:"32" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt,running,ended,waiting,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged. The other values are those of status.phase and status.outcome."`
-	Outcome  []string `query:"outcome" nullable:"false" maxItems:"8" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway."`
+	Outcome  []string `query:"outcome" nullable:"false" maxItems:"9" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused,bypassed" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway. bypassed selects what was destroyed outside writ, and late calls."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time. GET /v1/activity also lists those on their disks and backups."`
 	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that have had this whole name or VMID. GET /v1/activity also lists those on their disks and backups."`
@@ -52,13 +52,13 @@ type Filter struct {
 	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
 	Signer   string   `query:"signer" maxLength:"255" doc:"Only operations that this person signed. Use the name in the policy."`
 	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program requested, called for, submitted, approved, withdrew or settled."`
-	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match."`
+	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match. So do the operations on a guest that has had this whole name."`
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
 	From     string   `query:"from" maxLength:"64" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
 	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
 
 	EverFailed bool `query:"ever_failed" doc:"Only operations with a failed attempt, even if a later one succeeded."`
-	KeepsOnce  bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew."`
+	KeepsOnce  bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew, or would have it without the filter outcome."`
 
 	unfollowed error // why the filter by name doesn't follow renames
 	storiesLag bool  // the filter by name may not know the newest guests
@@ -251,7 +251,7 @@ func (a *api) opsQuery(ctx context.Context, in *opsInput) (status.Query, *route.
 	}
 	q.After = &after
 
-	if in.unfollowed != nil { // the list could end early
+	if q.Name != "" && in.unfollowed != nil { // the list could end early
 		return q, a.Fault(ctx, "follow a guest's renames", in.unfollowed)
 	}
 	return q, nil

@@ -54,11 +54,12 @@ func (a *api) activeLateCalls(ctx context.Context, q status.Query, cursor string
 		return p, nil
 	}
 
-	of := changeQuery(q)
 	calls, err := view.StoredLateCalls(ctx)
 	for _, c := range calls {
 		isUnlisted := newest == 0 || c.At.UnixNano() <= newest
-		named := q.Name == "" || strings.EqualFold(c.Name, q.Name) || q.Orders[strings.TrimSuffix(c.NonceShort, "…")]
+		isFollowed := q.Orders[strings.TrimSuffix(c.NonceShort, "…")]
+		named := q.Name == "" || strings.EqualFold(c.Name, q.Name) || isFollowed
+		of := outsideQuery(q, isFollowed)
 		if !isUnlisted || !named || !c.Matches(&of) {
 			continue
 		}

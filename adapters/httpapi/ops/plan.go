@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -37,6 +38,9 @@ type planInput struct {
 	PoolName        string `query:"pool_name" maxLength:"100" doc:"The pool's name."`
 	PoolVolumeGroup string `query:"pool_volume_group" maxLength:"100" doc:"The volume group of a thin pool."`
 	Disk            string `query:"disk" maxLength:"64" example:"/dev/sdb" doc:"A whole disk."`
+
+	AsRequest bool   `query:"as_request" doc:"guest-destroy: also say whether a request by this caller would put the guest into the recycle bin."`
+	Role      string `query:"role" maxLength:"255" doc:"With as_request: the role of that request."`
 
 	Purge                    string `query:"purge" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	Force                    string `query:"force" enum:"true,false" doc:"Same as the operation's parameter of this name."`
@@ -129,7 +133,15 @@ type Plan struct {
 	RemovesProtection bool          `json:"removes_protection,omitzero" doc:"The guest is protected, and is rolled back to a snapshot in which it isn't."`
 	Warnings          []PlanWarning `json:"warnings,omitempty" nullable:"false" doc:"What people should read first about a restore or rollback, the worst first."`
 
+	Wait *PlanWait `json:"wait,omitempty" doc:"Only with as_request. Omitted if it is unknown, or if no role may approve the request."`
+
 	Expect *signedop.Expect `json:"expect,omitempty" doc:"The member expect for a Document that orders exactly this. Only GET /v1/plan returns it, with the scope read, and if the target can be identified."`
+}
+
+// A PlanWait says how a guest would wait for its destroy.
+type PlanWait struct {
+	RecycleBin bool      `json:"recycle_bin" doc:"The guest would wait in the recycle bin."`
+	Until      time.Time `json:"until,omitzero" doc:"When it would be destroyed at the earliest. Only set with recycle_bin."`
 }
 
 // A PlanWarning is an op.Warning.
@@ -251,7 +263,24 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 			body.Expect.Plan = body.Digest
 		}
 	}
+	if in.AsRequest && intent.Class == op.GuestDestroy {
+		body.Wait = a.planWait(ctx, p.Target, in.Role)
+	}
 	return &planOutput{Body: body}, nil
+}
+
+// planWait returns nil after an error. The request itself then reports that error.
+func (a *api) planWait(ctx context.Context, target op.Target, role string) *PlanWait {
+	if a.BinDay == nil {
+		return nil
+	}
+
+	caller := route.CallerFrom(ctx)
+	day, err := a.BinDay(ctx, request.Caller{Name: caller.Name, Owner: caller.Owner}, target, role)
+	if err != nil {
+		return nil
+	}
+	return &PlanWait{RecycleBin: !day.IsZero(), Until: day.UTC()}
 }
 
 // beginPlan takes one of the slots for plans. Under the returned context, the host is asked each question once. So a plan and its

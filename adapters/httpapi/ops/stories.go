@@ -178,15 +178,24 @@ func (a *api) addChanges(ctx context.Context, record *audit.GuestRecord, q chang
 // followRenames extends a filter by name to everything about the guests that have or had that name. Without their stories, the filter
 // still matches the rows that have the name themselves.
 func (a *api) followRenames(ctx context.Context, q *status.Query) (mayLag bool, _ error) {
-	if q.Name == "" || a.FindGuests == nil {
+	name := q.Name
+	if name == "" && mayBeGuestName(q.Search) {
+		name = q.Search
+	}
+	if name == "" || a.FindGuests == nil {
 		return false, nil
 	}
 
-	told, err := a.stories(ctx, audit.GuestQuery{Guest: q.Name, Newest: recentGuests, Renamed: true, Latest: true})
+	told, err := a.stories(ctx, audit.GuestQuery{Guest: name, Newest: recentGuests, Renamed: true, Latest: true})
 	if err != nil {
 		return false, err
 	}
-	all := slices.Concat(told.all, a.storiesOnHost(ctx, q.Name))
+	all := told.all
+	if q.Name != "" { // a search doesn't wait for the host
+		all = slices.Concat(all, a.storiesOnHost(ctx, q.Name))
+	} else if len(all) == 0 {
+		return told.mayLag, nil
+	}
 
 	q.Orders = make(map[string]bool)
 	for _, s := range all {
@@ -194,6 +203,10 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) (mayLag bool, 
 		for _, id := range s.Orders {
 			q.Orders[id] = true
 		}
+	}
+
+	if q.Name == "" { // a search also matches rows about other guests
+		return told.mayLag, nil
 	}
 
 	isElsewhere := func(s *audit.GuestStory) bool { return s.VMID != all[0].VMID }
@@ -204,6 +217,11 @@ func (a *api) followRenames(ctx context.Context, q *status.Query) (mayLag bool, 
 		q.NameFrom, q.NameUntil = periodOf(all)
 	}
 	return told.mayLag, nil
+}
+
+// mayBeGuestName reports whether a text is one word, and no VMID.
+func mayBeGuestName(text string) bool {
+	return strings.Trim(text, "0123456789") != "" && !strings.Contains(text, " ")
 }
 
 // periodOf returns a period that includes all rows about some guests. Its end is zero unless they are all gone.

@@ -65,6 +65,7 @@ type requestsInput struct {
 	ID     string `query:"id" maxLength:"128" doc:"Only requests whose nonce begins with these 8 or more digits."`
 	From   string `query:"from" maxLength:"64" doc:"Only requests made at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
 	Until  string `query:"until" maxLength:"64" doc:"Only requests made before this time."`
+	AtOnce bool   `query:"at_once" doc:"Only requests that destroy a guest in the recycle bin as soon as they are approved."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"200" default:"50" doc:"The maximum number of requests to return."`
 	Cursor string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page."`
 }
@@ -320,6 +321,7 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 
 func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsListOutput, error) {
 	q := request.Query{State: request.State(in.State), Guest: strings.TrimSpace(in.Guest), After: in.Cursor, Limit: in.Limit}
+	q.AtOnce = in.AtOnce
 	if !slices.Contains(request.States(), q.State) {
 		q.State, q.Status = "", in.State
 	}

@@ -96,8 +96,9 @@ type StandingFreeze struct {
 // A StandingList is every standing order.
 type StandingList struct {
 	Freeze         StandingFreeze   `json:"freeze"`
+	FreezesInForce []StandingFreeze `json:"freezes_in_force,omitempty" nullable:"false" doc:"The freezes that people haven't ended, oldest first. The end of the newest one ends them all."`
 	StandingOrders []StandingOrder  `json:"standing_orders" nullable:"false" doc:"Newest first."`
-	PastFreezes    []StandingFreeze `json:"past_freezes,omitempty" nullable:"false" doc:"The freezes that have ended, newest first."`
+	PastFreezes    []StandingFreeze `json:"past_freezes,omitempty" nullable:"false" doc:"The freezes that have ended or were followed by another, newest first."`
 	Older          int              `json:"older,omitzero" doc:"How many standing orders the parameter recent has left out."`
 }
 
@@ -178,7 +179,7 @@ func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "end-freeze", Path: "/v1/freeze/end", Summary: "End a freeze",
-		Description: "Takes a signed document that names the freeze.",
+		Description: "Takes a signed document that names the newest freeze. It also ends all earlier ones.",
 	}, StandingFreeze{}, "The state. It is still frozen if a newer freeze exists.", route.ScopeSubmit, map[int]string{
 		403: "The gate refused it (see reason), or the caller lacks the scope.",
 		409: "The document doesn't name the current freeze.",
@@ -312,6 +313,11 @@ func (a *standingAPI) listStanding(ctx context.Context, in *standingListInput) (
 		return nil, a.standingProblem(ctx, err)
 	}
 	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all)), Older: older}}
+	for _, f := range freeze.InForce() {
+		inForce := freezeView(f)
+		inForce.Frozen = true
+		out.Body.FreezesInForce = append(out.Body.FreezesInForce, inForce)
+	}
 	for f := &freeze; f != nil; f = f.Earlier {
 		if past := (StandingFreeze{Freeze: f.Number, By: f.By, Reason: f.Reason, At: f.At, Until: f.Until}); !past.Until.IsZero() {
 			out.Body.PastFreezes = append(out.Body.PastFreezes, past)

@@ -108,6 +108,19 @@ func sessionEnded() *Problem {
 		"your session has ended; sign in with a passkey, or create a new sign-in link with: writ token create YOU --web")
 }
 
+// shownCallerHeader names the caller that a tab of the web page shows.
+const shownCallerHeader = "Writ-Shown-Caller"
+
+// checkShownCaller rejects a request from a tab that shows another person. All tabs share one cookie, and each can replace it.
+func checkShownCaller(r *http.Request, c Caller) *Problem {
+	shown := r.Header.Get(shownCallerHeader)
+	if shown == "" || shown == c.Name {
+		return nil
+	}
+	return NewProblem(http.StatusUnauthorized, Unauthorized,
+		"this browser is now signed in as "+c.Name+", so nothing was done as "+Clip(shown))
+}
+
 // requireOrigin rejects a change that has a cookie, but doesn't say which page sent it.
 func requireOrigin(r *http.Request) *Problem {
 	if isChange(r) && r.Header.Get("Origin") == "" {

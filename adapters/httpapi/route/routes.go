@@ -89,6 +89,9 @@ func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)
 		r, w := humago.Unwrap(ctx)
 		caller, p := a.Callers.Authorize(r, scopes...)
 		if p == nil {
+			p = checkShownCaller(r, caller)
+		}
+		if p == nil {
 			p = a.Callers.limitRequest(r, caller.Name)
 		}
 		if p == nil {

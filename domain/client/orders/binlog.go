@@ -91,7 +91,10 @@ func (d *Desk) binHeading(r request.Request, day time.Time) []string {
 
 	if r.StandingOrder != "" {
 		fate := "will be destroyed on " + text.Minute(day)
-		if r.OrderStatus().IsHeld() {
+		switch s := r.OrderStatus(); {
+		case isFrozen(s):
+			fate = "is held there until the freeze ends"
+		case s.IsHeld():
 			fate = "is held there for now"
 		}
 		return []string{
@@ -106,6 +109,9 @@ func (d *Desk) binHeading(r request.Request, day time.Time) []string {
 			text.Minute(day), keep, d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
+	if isFrozen(r.OrderStatus()) {
+		lines = append(lines, "a freeze is in force, so the guest stays until people end the freeze")
+	}
 	if !r.KeptAt.IsZero() {
 		return append(lines, "no standing order covers this removal, because the guest was kept on "+text.Minute(r.KeptAt))
 	}
@@ -113,6 +119,11 @@ func (d *Desk) binHeading(r request.Request, day time.Time) []string {
 		return append(lines, warning)
 	}
 	return lines
+}
+
+// isFrozen reports whether a freeze holds an order back.
+func isFrozen(s request.Status) bool {
+	return s.WaitsFor == request.NeedUnfreeze || s.AlsoWaitsFor == request.NeedUnfreeze
 }
 
 // pruneWarnings warns of backup jobs that prune a guest's backups. It only names them if the reader may see jobs.

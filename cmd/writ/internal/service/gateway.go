@@ -89,9 +89,11 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 		Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
 	})
 
-	listener, err := localenv.Listen(ctx, "tcp", c.Serve.ProxmoxListen)
-	if err != nil {
-		return fmt.Errorf("serve.proxmox_listen: %w", err)
+	listener := s.opts.GatewayListener
+	if listener == nil {
+		if listener, err = localenv.Listen(ctx, "tcp", c.Serve.ProxmoxListen); err != nil {
+			return fmt.Errorf("serve.proxmox_listen: %w", err)
+		}
 	}
 	g.recordChanges()
 	collectors{s}.enrollInChanges(ctx)

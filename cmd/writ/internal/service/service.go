@@ -36,6 +36,8 @@ type Options struct {
 	Log    *slog.Logger
 	// Listener replaces Config.Listen unless it is nil.
 	Listener net.Listener
+	// GatewayListener replaces the address in Config.Serve.ProxmoxListen unless it is nil.
+	GatewayListener net.Listener
 	// SocketOnly opens no port, whatever Config says. The HTTP interface is then only on the local socket.
 	SocketOnly bool
 	// FlushNotices makes Stop send the remaining notices. It is for programs that may not start again soon.

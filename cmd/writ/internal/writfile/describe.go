@@ -409,7 +409,11 @@ func listedGuest(g signedop.GuestIdentity) string {
 
 // DescribeUnfreeze prints what happens when a freeze ends.
 func DescribeUnfreeze(w io.Writer, u signedop.Unfreeze, now time.Time) {
-	fmt.Fprintf(w, "  Freeze %d ends: all standing orders are valid again, and guests in the recycle bin are destroyed again.\n\n", u.Freeze)
+	fmt.Fprintf(w, "  Freeze %d ends: all standing orders are valid again, and guests in the recycle bin are destroyed again.\n", u.Freeze)
+	if u.Freeze > 1 {
+		fmt.Fprintln(w, "  All earlier freezes end with it.")
+	}
+	fmt.Fprintln(w)
 	describeOrigin(w, u.Reason, u.RequestedBy, u.Role, u.Audience)
 	describeTerm(w, "Valid", validity(u.NotBefore, u.ExpiresAt, now))
 }

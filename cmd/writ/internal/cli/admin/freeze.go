@@ -21,7 +21,8 @@ func newFreezeCmd(a *app) *cobra.Command {
 		Use: "freeze --reason TEXT", Short: "Stop all standing orders at once",
 		Long: `Stops all standing orders and the recycle bin until people have signed the end of the freeze. Other
 operations that people approve still run, and tasks on the host continue. The token needs the scope
-void. Each freeze has to be ended separately.
+void. If there are several freezes, the end of the newest one ends them all. Its signers see
+the reason for each.
 
 To end it, click the freeze on the web page, or run the commands below.
 writ standing ls shows its NUMBER, and ROLE must have unfreeze: true.
@@ -81,7 +82,7 @@ func newUnfreezeCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "unfreeze FILE", Short: "End a freeze of standing orders",
 		Long: "Submits what people have signed with writ sign --unfreeze. " +
-			"It ends one freeze, but no later one." + standingExitCodes,
+			"It ends the freeze that it names and all earlier ones, but no later one." + standingExitCodes,
 		Args: console.OneArg("the file that people have signed"),
 		RunE: submitFile(a, &f, "/v1/freeze/end", func(file *writfile.File) bool { return file.Unfreeze != nil }, freezeText),
 	}
@@ -96,5 +97,6 @@ func freezeText(w io.Writer, f requests.StandingFreeze) {
 		return
 	}
 	fmt.Fprintf(w, "ALL STANDING ORDERS ARE FROZEN since %s, by %s: %s\n", console.Time(f.At), f.By, console.OneLine(f.Reason))
-	fmt.Fprintf(w, "To end freeze %d: writ sign --unfreeze %d, then writ unfreeze FILE\n", f.Freeze, f.Freeze)
+	fmt.Fprintf(w, "To end freeze %d and all earlier ones: writ sign --unfreeze %d --role ROLE --reason TEXT, then writ unfreeze FILE\n",
+		f.Freeze, f.Freeze)
 }

@@ -343,9 +343,16 @@ func pastFreezesText(w io.Writer, freezes []requests.StandingFreeze) {
 
 func standingListText(w io.Writer, list requests.StandingList) {
 	w = console.SafeWriter{W: w}
-	defer pastFreezesText(w, list.PastFreezes)
+
+	// The newest of the past freezes were only followed by another, and are still in force.
+	stillInForce := min(max(len(list.FreezesInForce)-1, 0), len(list.PastFreezes))
+	defer pastFreezesText(w, list.PastFreezes[stillInForce:])
+
 	if list.Freeze.Frozen {
 		freezeText(w, list.Freeze)
+		for _, f := range list.PastFreezes[:stillInForce] {
+			fmt.Fprintf(w, "Freeze %d is also in force since %s, by %s: %s\n", f.Freeze, console.Time(f.At), f.By, console.OneLine(f.Reason))
+		}
 		fmt.Fprintln(w)
 	}
 	if len(list.StandingOrders) == 0 {

@@ -3,6 +3,7 @@ package signing
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -38,16 +39,17 @@ func (a *app) showEffect(ctx context.Context, file *writfile.File, configFile st
 	}
 }
 
-// showReleased names the guests that the end of a freeze releases.
+// showReleased names the freezes that a document ends, and the guests that this releases.
 func (a *app) showReleased(ctx context.Context, file *writfile.File, configFile string) {
 	w := console.SafeWriter{W: a.Err}
 	var list requests.RecycledList
 	service, err := serviceOf(ctx, configFile, file.Unfreeze.Unverified().Audience)
 	if err == nil {
+		showFreezes(ctx, w, service, file.Unfreeze.Unverified().Freeze)
 		list, err = service.Bin(ctx)
 	}
 	if err != nil {
-		fmt.Fprintf(w, "\n  Warning: the guests that this releases can't be listed: %v\n  Check writ bin before you sign.\n", err)
+		fmt.Fprintf(w, "\n  Warning: the guests that this releases can't be listed: %v\n  Check writ bin and writ standing ls before you sign.\n", err)
 		return
 	}
 
@@ -72,6 +74,25 @@ func (a *app) showReleased(ctx context.Context, file *writfile.File, configFile 
 
 	if list.Partial || list.Unreadable > 0 {
 		fmt.Fprintln(w, "\n  Warning: this may also release guests that you can't see. Check sudo writ bin before you sign.")
+	}
+}
+
+// showFreezes lists the freezes that end together with the one that has a number.
+func showFreezes(ctx context.Context, w io.Writer, service *apiclient.Client, number uint64) {
+	var list requests.StandingList
+	if err := service.Get(ctx, "/v1/standing?recent=true", &list); err != nil {
+		fmt.Fprintf(w, "\n  Warning: the freezes that this ends can't be listed: %v\n  Check sudo writ standing ls before you sign.\n", err)
+		return
+	}
+	if !list.Freeze.Frozen || list.Freeze.Freeze != number {
+		fmt.Fprintf(w, "\n  Warning: freeze %d isn't the newest one in force, so this ends nothing. See writ standing ls.\n", number)
+		return
+	}
+
+	title := "\n  These freezes will end:\n"
+	for _, f := range list.FreezesInForce {
+		fmt.Fprintf(w, "%s    freeze %d, by %s on %s: %s\n", title, f.Freeze, f.By, console.Time(f.At), console.OneLine(f.Reason))
+		title = ""
 	}
 }
 
