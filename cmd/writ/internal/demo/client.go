@@ -89,7 +89,7 @@ func (w *world) document(ctx context.Context, in op.Intent, reason string) (sign
 		Version: signedop.Version, Nonce: writfile.NewNonce(), Audience: w.site.Audience(),
 		Class: in.Class, Target: in.Target, Params: in.Params,
 		Expect:      signedop.ExpectSeen(in, seen, false),
-		Role:        "operator",
+		Role:        "engineer",
 		RequestedBy: "alice",
 		NotBefore:   now, ExpiresAt: now.Add(time.Hour), Reason: reason,
 	}, nil

@@ -222,7 +222,7 @@ func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
 		Classes:     []op.Class{op.GuestDestroy},
 		Only:        signedop.Only{Own: true},
 		Limits:      []signedop.Limit{{Ops: 20, Per: "1h"}},
-		Role:        "operator",
+		Role:        "engineer",
 		RequestedBy: "alice",
 		Reason:      "OPS-125: the controller scales down automatically",
 		NotBefore:   now,

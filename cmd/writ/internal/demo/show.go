@@ -201,7 +201,7 @@ func (s *show) keeping(w *world, p playground) {
 
 	s.printf("Or sign a writ yourself, without asking first:\n\n")
 	s.printf("  writ sign --config writ.yaml --audience %s --qemu %d --requested-by alice \\\n", w.site.Audience(), p.spare)
-	s.printf("      --reason \"my first writ\" --key bob.key --out first.writ\n")
+	s.printf("      --role engineer --reason \"my first writ\" --key bob.key --out first.writ\n")
 	s.printf("  writ cosign first.writ --key carol.key\n")
 	s.printf("  writ inspect first.writ --policy policy.yaml\n")
 	s.printf("  writ submit first.writ --wait 30s\n")

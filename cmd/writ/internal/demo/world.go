@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -220,7 +221,16 @@ func (w *world) writeConfig() error {
 		policy.WriteString(snippet)
 	}
 	policy.WriteString(`roles:
+  # The everyday role, which writ invite adds people to. It can't empty the recycle bin.
   operator:
+    holders: [alice, bob, carol]
+    quorum: 2
+    max_lifetime: 24h
+    allow:
+      - classes: [guest-destroy]
+        on: {vmids: [200-299]}
+        undo: 14d
+  engineer:
     holders: [alice, bob, carol]
     quorum: 2
     max_lifetime: 24h
@@ -229,9 +239,6 @@ func (w *world) writeConfig() error {
       - classes: [guest-destroy]
         on: {vmids: [100-199]}
         standing: true
-      - classes: [guest-destroy]
-        on: {vmids: [200-299]}
-        undo: 14d
       - classes: [restore-overwrite]
         on: {vmids: [100-199]}
       - classes: [storage-wipe]
@@ -243,6 +250,14 @@ func (w *world) writeConfig() error {
     allow:
       - classes: [guest-destroy]
         on: {vmids: [200-299]}
+  # Settles operations whose outcome is unknown, and ends a freeze. One person is enough for that.
+  resolver:
+    holders: [alice, bob, carol]
+    quorum: 1
+    requester_counts: true
+    max_lifetime: 1h
+    resolve: true
+    unfreeze: true
 without_approval:
   - classes: [guest-stop]
     on: {vmids: [100-299]}
@@ -309,9 +324,18 @@ func (w *world) startService(ctx context.Context) error {
 	w.page = "http://" + net.JoinHostPort("localhost", port)
 	c.Serve.URL = w.page
 
-	s, err := service.Start(ctx, service.Options{Config: c, Listener: listener, Log: slog.New(slog.DiscardHandler), Version: w.Version})
+	// The page must link to the gateway. At the cluster's own address, Remove destroys a guest at once.
+	gateway, err := new(net.ListenConfig).Listen(ctx, "tcp", c.Serve.ProxmoxListen)
 	if err != nil {
-		_ = listener.Close() // the service may have closed it
+		return errors.Join(err, listener.Close())
+	}
+	c.Host.Proxmox.WebURL = "http://" + gateway.Addr().String()
+
+	s, err := service.Start(ctx, service.Options{
+		Config: c, Listener: listener, GatewayListener: gateway, Log: slog.New(slog.DiscardHandler), Version: w.Version,
+	})
+	if err != nil {
+		_, _ = listener.Close(), gateway.Close() // the service may have closed them
 		return err
 	}
 

@@ -6,6 +6,7 @@ const [rows, problem, log] = document.querySelectorAll('tbody, [role=alert], [ro
 let csrf = '';
 let listed = ''; // unchanged rows aren't drawn again, so that their buttons keep the focus
 let task = ''; // the path of the last click's task
+let outage = ''; // the error of the last poll, which the next answer clears
 let step = 'first'; // the id of the advice that is shown
 
 /**
@@ -33,7 +34,20 @@ function act({ node, type, vmid }, method, path) {
   task = problem.textContent = log.textContent = '';
   call(method, `/nodes/${node}/${type}/${vmid}${path}`).then(
     upid => { task = upid ? `/nodes/${node}/tasks/${encodeURIComponent(upid)}` : ''; },
-    error => { problem.textContent = error.message; });
+    error => show(problem, error.message));
+}
+
+/**
+ * Shows a text whose addresses can be clicked.
+ * @param {Element} place
+ * @param {string} text
+ */
+function show(place, text) {
+  if (text === place.textContent) return;
+
+  const parts = text.split(/(https?:\/\/\S*[\w/])/); // every second part is an address
+  const linkTo = (/** @type {string} */ href) => Object.assign(document.createElement('a'), { href, textContent: href, target: '_blank' });
+  place.replaceChildren(...parts.map((part, i) => i % 2 === 1 ? linkTo(part) : part));
 }
 
 /** @param {Guest} guest */
@@ -67,9 +81,12 @@ function rowOf(guest) {
 
 /** @param {Guest[]} guests */
 function showNextStep(guests) {
-  if (guests.some(guest => guest.name === 'wiki' && isInBin(guest))) step = 'waiting';
+  const wiki = guests.find(guest => guest.name === 'wiki');
+  if (!wiki) step = 'gone';
+  else if (isInBin(wiki)) step = 'waiting';
   else if (step === 'waiting') step = 'kept';
-  for (const advice of document.querySelectorAll('#first, #waiting, #kept')) advice.toggleAttribute('hidden', advice.id !== step);
+  else if (step === 'gone') step = 'first'; // the cluster's list was late
+  for (const advice of document.querySelectorAll('#first, #waiting, #kept, #gone')) advice.toggleAttribute('hidden', advice.id !== step);
 }
 
 async function refresh() {
@@ -81,18 +98,24 @@ async function refresh() {
   showNextStep(guests);
   /** @type {{t: string}[]} */
   const lines = task ? await call('GET', `${task}/log`) : [];
-  const text = lines.map(line => line.t).join('\n');
-  if (text !== log.textContent) log.textContent = text;
+  show(log, lines.map(line => line.t).join('\n'));
 }
 
-try {
+async function signIn() {
   const login = await call('POST', '/access/ticket', new URLSearchParams({ username: 'alice@pve', password: 'demo-password' }));
   document.cookie = `PVEAuthCookie=${encodeURIComponent(login.ticket)}; SameSite=Strict`;
   csrf = login.CSRFPreventionToken;
-  for (;;) {
+}
+
+for (;;) {
+  try {
+    if (!csrf || outage) await signIn(); // the ticket may have expired
     await refresh();
-    await new Promise(resolve => { setTimeout(resolve, 1000); });
+    if (outage && problem.textContent === outage) problem.textContent = '';
+    outage = '';
+  } catch (error) {
+    outage = `${error}. This page keeps trying.`;
+    show(problem, outage);
   }
-} catch (error) {
-  problem.textContent = `${error}. If the demo is still running, reload this page.`;
+  await new Promise(resolve => { setTimeout(resolve, 1000); });
 }
