@@ -1,6 +1,7 @@
 // The service's API. All that the page knows and does goes through here.
 
-import { plain } from './words.js';
+import { inPageWords } from './phrases.js';
+import { capital, plain } from './words.js';
 
 // A Problem is an answer that is no success, in the service's own words (RFC 9457), or that
 // there was no answer: then status is 0.
@@ -15,8 +16,18 @@ export class Problem extends Error {
 // latest; what changes something may have to wait for the host.
 const patience = { GET: 40_000, POST: 180_000, DELETE: 40_000 };
 
-// get returns the parsed JSON of a response. Options are signal, which aborts the request, headers
-// and patience.
+// A read that takes longer than this makes the page check whether the service answers at all. That check has its own limit.
+const usualTime = 3_000, probePatience = 5_000; // ms
+
+/**
+ * tab connects the calls with the frame of the page.
+ * @type {{caller: string, onSignedOut: () => void, onSilence: (problem: Problem) => void}} caller is the name that this tab shows, if
+ *   a person has signed in. The service refuses calls once the browser's cookie belongs to another person.
+ */
+export const tab = { caller: '', onSignedOut() {}, onSilence() {} };
+
+// get returns the parsed JSON of a response. Options are signal, which aborts the request, headers,
+// patience, and usual, which is how long a healthy service may take.
 export const get = async (path, options) => json(await call('GET', path, undefined, options));
 
 // getText is get for answers that are no JSON.
@@ -34,12 +45,13 @@ export const post = async (path, body, options) => json(await call('POST', path,
  */
 export function insisting(warn) {
   const pause = 1000;
+  const { caller } = tab; // a click never continues as another person
   let until;
   return async (path, body) => {
     for (;;) {
       const began = performance.now();
       try {
-        return await post(path, body, { headers: { Prefer: 'respond-async' } });
+        return await post(path, body, { caller, headers: { Prefer: 'respond-async' } });
       } catch (problem) {
         const mayPass = ['unavailable', 'busy', 'rate-limited'].includes(problem.reason);
         if (!mayPass || problem.halted || problem.damaged || problem.lasting) throw problem;
@@ -55,17 +67,23 @@ export function insisting(warn) {
 
 export const remove = async (path, options) => json(await call('DELETE', path, undefined, options));
 
-async function call(method, path, body, { signal, headers, patience: most = patience[method] } = {}) {
+async function call(method, path, body, options = {}) {
+  const { signal, headers, patience: most = patience[method], usual = usualTime, caller = tab.caller } = options;
   const end = new AbortController();
   const stop = () => end.abort();
-  const timer = setTimeout(stop, most);
+  const timer = setTimeout(stop, most), overdue = setTimeout(probe, usual);
   signal?.addEventListener('abort', stop, { signal: end.signal });
   if (signal?.aborted) stop();
   let answer, text;
   try {
     answer = await fetch(path, {
       method, signal: end.signal, credentials: 'same-origin', cache: 'no-store', redirect: 'error',
-      headers: { Accept: 'application/json', ...headers, ...(body === undefined ? {} : { 'Content-Type': 'application/json' }) },
+      headers: {
+        Accept: 'application/json',
+        ...caller && { 'Writ-Shown-Caller': caller },
+        ...body !== undefined && { 'Content-Type': 'application/json' },
+        ...headers,
+      },
       body: body === undefined ? undefined : JSON.stringify(body),
     });
     text = await answer.text();
@@ -74,13 +92,31 @@ async function call(method, path, body, { signal, headers, patience: most = pati
     throw new Problem({ title: 'No answer', detail: 'The service doesn’t answer.', reason: 'no-answer' });
   } finally {
     clearTimeout(timer);
+    clearTimeout(overdue);
     stop();
   }
+  answers++;
   if (answer.ok) return text;
+
+  const isSignIn = method === 'POST' && path.startsWith('/v1/session');
+  if (answer.status === 401 && caller && caller === tab.caller && !isSignIn) tab.onSignedOut();
   throw new Problem({
     title: answer.statusText, detail: `The service answered ${answer.status}.`, ...json(text), status: answer.status,
     retryAfter: Number(answer.headers.get('Retry-After')) || 0,
   });
+}
+
+let answers = 0, probing = false;
+
+// probe tells a service that hangs from a call that is only slow, such as one that waits for the host.
+async function probe() {
+  if (probing) return;
+  probing = true;
+  const before = answers;
+  await call('GET', '/healthz', undefined, { patience: probePatience }).catch(problem => {
+    if (answers === before) tab.onSilence(problem);
+  });
+  probing = false;
 }
 
 function json(text) {
@@ -91,11 +127,21 @@ function json(text) {
   }
 }
 
+// The names under which the page's forms ask for the API's fields. Messages about other fields speak for themselves.
+const labels = {
+  reason: 'Reason', valid_for: 'Expires after', in: 'In how many days', role: 'Role that approves', search: 'Search', vmid: 'Number',
+};
+
+/** @param {{location: string, message: string}} error */
+function fieldText({ location, message }) {
+  const [, field] = /^(?:body|query)\.(?:document\.)?(\w+)$|^document\.(\w+)$/.exec(location)?.filter(Boolean) ?? [];
+  return [labels[field], inPageWords(message)].filter(Boolean).join(': ');
+}
+
 // textOf says in whole sentences what went wrong: the service's words, and which fields are
-// invalid. A problem with an intent already names its field.
-export function textOf(problem) {
-  const fields = (problem.errors ?? []).map(({ location, message }) =>
-    [location.replace(/^body\.(intent\..*)?|^path\..*/, ''), message].filter(Boolean).join(': '));
-  const text = fields.length > 0 ? fields.join('; ') : plain(problem.message);
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.!?]$/.test(text) ? '' : '.'}`;
+// invalid. If the text begins with the given name, that keeps its spelling.
+export function textOf(problem, name = '') {
+  const fields = (problem.errors ?? []).map(fieldText);
+  const text = fields.length > 0 ? fields.join('; ') : plain(inPageWords(problem.message));
+  return `${capital(text, name)}${/[.!?]$/.test(text) ? '' : '.'}`;
 }

@@ -7,7 +7,7 @@
 //   place    the empty <main> of the view. The view fills it with renew (element.js), its one h1
 //            first, and returns once there is something to see. If it fails, the page shows the
 //            error and tries again by itself.
-//   params   the parameters in the address, as text
+//   params   the parameters in the address, as text. The ids of orders are whole nonces.
 //   context  signal         aborts when the reader leaves the view
 //            get, post, remove   as in api.js, but they end with the view
 //            follow(look)   calls look, which asks and draws, now and after each change of the
@@ -16,12 +16,14 @@
 //            title(text)    sets the browser's title
 //            say(text)      announces a change to screen readers
 //            go(address)    opens another view, such as '#/request/NONCE'
+//            replace(address)   does the same, but Back then skips this view
 //            restart(address)   starts again there, after signing in or out
 //            audited()      shows the result of a new audit in the foot
 
 import * as api from './api.js';
 import { element, renew } from './element.js';
 import { follow, pause } from './live.js';
+import { rememberPlace, returnToPlace } from './place.js';
 import { keepTrue, time } from './time.js';
 import * as now from './views/now.js';
 import * as activity from './views/activity.js';
@@ -49,22 +51,35 @@ const partOf = {
   enrol: 'you',
 };
 
+// These views begin their parameters with the id of an order, or with several.
+const takeIDs = ['op', 'request', 'settle', 'together'];
+
 let session;
+let former; // the session that this tab has lost, until the reader continues with another one
 let leave = new AbortController();
-const scrolled = new Map(); // scroll position of each visit
-let visit, opened;
+let opened; // the name of the view
+let shown; // the visit and the <main> of the view, once it has opened
+let currentAt; // when the view was last known to be current
+
+function setSession(now) {
+  session = now;
+  api.tab.caller = now?.by === 'sign-in' ? now.name : '';
+}
+
+function leavePlace() {
+  if (shown) rememberPlace(shown.visit, shown.place);
+}
 
 async function route() {
   if (location.hash !== '' && !location.hash.startsWith('#/')) return;
-  scrolled.set(visit, scrollY);
-  const first = visit === undefined, known = history.state?.visit;
-  visit = known ?? Date.now();
+  leavePlace();
+  shown = undefined;
+  const first = opened === undefined, known = history.state?.visit, visit = known ?? Date.now();
   if (known === undefined) history.replaceState({ visit }, '');
 
   leave.abort();
   leave = new AbortController();
   const { signal } = leave;
-  document.getElementById('notice').hidden = true;
   document.getElementById('said').textContent = '';
   document.getElementById('main').setAttribute('aria-busy', 'true');
   const [name, ...params] = location.hash.slice(2).split('/').map(decoded);
@@ -74,12 +89,17 @@ async function route() {
     const place = element('main', { id: 'main', tabindex: -1 });
     const problem = await open(place, name, params, signal);
     if (signal.aborted) return;
-    const scroll = known ? scrolled.get(known) : filtered ? scrollY : 0;
+    const scroll = filtered ? scrollY : 0;
     const select = filtered && document.activeElement.closest('select')?.name;
     document.getElementById('main').replaceWith(place);
+    lost(null); // the new view is current, or says why there is none
     frame(partOf[name] ?? name);
     if (tries === 0) arrive(first, scroll, select);
-    if (!problem) return;
+    if (!problem) {
+      if (known) returnToPlace(visit, place, signal);
+      shown = { visit, place };
+      return;
+    }
     const permanent = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
     if (permanent) return;
     // After an outage the view opens without a click.
@@ -89,20 +109,47 @@ async function route() {
 
 // open shows a view, or why it can't be shown: then it returns the problem.
 async function open(place, name, params, signal) {
+  let present; // the browser's session, which may be another person's by now
   try {
-    if (!Object.hasOwn(views, name)) throw Object.assign(new Error('There is no such page.'), { status: 404 });
-    if (name !== 'sign-in') session ??= await api.get('/v1/session', { signal });
+    if (!exists(name, params)) throw Object.assign(new Error('There is no such page.'), { status: 404 });
+    if (name !== 'sign-in' && !session) {
+      present = await api.get('/v1/session', { signal });
+      if (former && former.name !== present.name) throw Object.assign(new Error('Another person is signed in.'), { status: 401 });
+      former = undefined;
+      setSession(present);
+    }
+    if (takeIDs.includes(name)) params = await withWholeIDs(name, params, signal);
     await views[name].show(place, params, contextFor(signal));
     return undefined;
   } catch (problem) {
     if (signal.aborted) return problem;
-    if (problem.status === 401) {
-      session = undefined;
+    const context = contextFor(signal), needsSignIn = problem.status === 401;
+    if (needsSignIn) {
+      setSession(undefined);
       signIn.wanted.keep(location.hash);
     }
-    renew(place, problem.status === 401 ? signIn.signInText(contextFor(signal)) : sorryText(problem));
+    context.title(needsSignIn ? 'Sign in' : '');
+    renew(place, needsSignIn ? signIn.signedOutText(context, former, present) : sorryText(problem));
     return problem;
   }
+}
+
+function exists(name, [first = '']) {
+  if (name === 'guest') return /^\d+$/.test(first);
+  return Object.hasOwn(views, name) && (first !== '' || !takeIDs.includes(name));
+}
+
+// withWholeIDs replaces the short ids that lists and histories show, also in the address.
+async function withWholeIDs(name, [list, ...rest], signal) {
+  const nonces = [];
+  for (const id of list.split(',')) {
+    const isWhole = id.length >= 32;
+    nonces.push(isWhole ? id : (await api.get(`/v1/orders/${encodeURIComponent(id)}`, { signal })).nonce);
+  }
+
+  const params = [nonces.join(), ...rest];
+  if (params[0] !== list) history.replaceState(history.state, '', `#/${name}/${params.join('/')}`);
+  return params;
 }
 
 function decoded(text) {
@@ -123,12 +170,14 @@ function contextFor(signal) {
       watchForBin(look, signal);
       return look();
     }, signal, lost),
-    title: text => { document.title = text ? `${text} · writ` : 'writ'; },
+    title: text => { if (!signal.aborted) document.title = text ? `${text} · writ` : 'writ'; },
     say: text => { document.getElementById('said').textContent = text; },
     go: address => { location.hash = address; },
+    replace: address => location.replace(address),
     audited: showAudit,
     restart: (address = '#/') => {
-      session = undefined;
+      setSession(undefined);
+      former = undefined;
       if (location.hash === address) route();
       else location.hash = address;
     },
@@ -154,8 +203,7 @@ const sorryText = problem => element('div', { class: 'column' },
     element('p', { class: 'lead' }, problem.status === 0 ? 'This page opens as soon as it does.' : api.textOf(problem))),
   element('p', {}, element('a', { href: '#/' }, 'Back to the start')));
 
-// arrive scrolls to the top of a new page, or to the reader's last position on an earlier one. A list in which the reader
-// has just chosen with the arrow keys keeps the focus.
+// arrive moves the focus to the headline of a new page. A list in which the reader has just chosen with the arrow keys keeps it.
 function arrive(first, scroll = 0, select = '') {
   scrollTo(0, scroll);
   if (first) return;
@@ -201,15 +249,23 @@ function mark(link, current) {
 }
 
 // lost says that the page may be out of date, and why; without a problem it is up to date.
-function lost(problem, seen) {
+function lost(problem) {
   if (problem?.status === 401) {
     route();
     return;
   }
   const notice = document.getElementById('notice');
+  if (!problem) currentAt = Date.now();
   notice.hidden = !problem;
-  renew(notice, problem && [api.textOf(problem), ' What you see is from ', time(seen, 'clock'), '.']);
+  renew(notice, problem && [api.textOf(problem), currentAt && [' What you see is from ', time(currentAt, 'clock'), '.']]);
 }
+
+api.tab.onSilence = lost;
+api.tab.onSignedOut = () => {
+  former = session;
+  setSession(undefined);
+  route();
+};
 
 document.getElementById('skip').onclick = event => {
   event.preventDefault();
@@ -217,5 +273,8 @@ document.getElementById('skip').onclick = event => {
 };
 history.scrollRestoration = 'manual';
 addEventListener('hashchange', route);
+addEventListener('pagehide', leavePlace);
+// Safari doesn't focus a button that is tapped, and renew finds the reader's action by the focus.
+addEventListener('click', event => event.target.closest('button')?.focus({ preventScroll: true }), { capture: true });
 keepTrue();
 route();

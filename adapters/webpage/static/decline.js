@@ -1,6 +1,7 @@
 // Saying no to requests. It needs no passkey, because nothing is lost by it.
 
 import { element } from './element.js';
+import { reasonField } from './reason.js';
 import { mayWithdraw } from './stay.js';
 import { noReason } from './words.js';
 
@@ -8,28 +9,30 @@ import { noReason } from './words.js';
 export const mayDecline = (request, role, session) => mayWithdraw(request, session) ||
   (session.scopes.includes('submit') && Boolean(role?.holders.includes(session.person ?? session.name)));
 
-// decliner makes the buttons with which a view approves or declines. `draw` shows the view, and `decline` gets the reason.
-export function decliner(draw, decline) {
-  let asking = false;
-
+// decliner makes the buttons with which a view approves or declines. `draw` shows the view. `decline` gets the reason, and returns
+// whether it is on record: otherwise the form stays. The parts of one view share a `draft`, which says whether the form is open.
+export function decliner(draw, decline, draft = {}) {
   function ask(now) {
-    asking = now;
+    draft.isOpen = now;
     draw();
     document.querySelector('.decline')?.focus(); // not the field: a phone's keyboard would cover the button
   }
 
+  async function submit(event) {
+    event.preventDefault();
+    if (!await decline(draft.reason?.trim() || noReason)) return;
+
+    Object.assign(draft, { isOpen: false, reason: '' });
+    draw();
+  }
+
   // The result shows Decline next to `yes`. A click on it asks once more, because a request can't be reopened.
-  return (yes, { label = 'Decline', busy }) => !asking
+  return (yes, { label = 'Decline', busy }) => !draft.isOpen
     ? element('div', { class: 'answers', key: 'answers' }, yes,
       element('button', { class: 'decline', type: 'button', key: 'decline', disabled: Boolean(busy), onclick: () => ask(true) }, label))
-    : element('form', {
-      key: 'declining', onsubmit: event => {
-        event.preventDefault();
-        asking = false;
-        decline(new FormData(event.target).get('reason').trim() || noReason);
-      },
-    },
-    element('label', {}, 'Reason (optional)', element('input', { name: 'reason', maxlength: 1024, autocomplete: 'off' })),
-    element('div', { class: 'answers' }, element('button', { class: 'first decline' }, `${label} for good`),
-      element('button', { type: 'button', onclick: () => ask(false) }, 'Back')));
+    : element('form', { key: 'declining', onsubmit: submit },
+      reasonField(draft, { label: 'Reason (optional)', required: false, isSigned: false }),
+      element('div', { class: 'answers' },
+        element('button', { class: 'first decline', disabled: Boolean(busy) }, busy ? 'Declining…' : `${label} for good`),
+        element('button', { type: 'button', disabled: Boolean(busy), onclick: () => ask(false) }, 'Back')));
 }

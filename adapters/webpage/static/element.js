@@ -47,11 +47,13 @@ const nodes = children => children.flat(Infinity).filter(c => c !== undefined &&
 export function renew(place, ...children) {
   const focused = document.activeElement === document.body ? busyButton : document.activeElement;
   const hadFocus = place.contains(focused);
+  const before = new Map(messagesIn(place).map(message => [message, message.textContent]));
   renewChildren(place, nodes(children));
+  reveal(messagesIn(place).find(message => message.textContent !== before.get(message)));
   if (!hadFocus || !(focused instanceof HTMLElement)) return;
 
   busyButton = focused.isConnected && focused.matches(':disabled') ? focused : null;
-  if (!focused.isConnected) focusResult(place);
+  if (!focused.isConnected) focusResult(place, focused.matches('button'));
   else if (focused !== document.activeElement) focused.focus({ preventScroll: true }); // it was moved, or is enabled again
 }
 
@@ -62,12 +64,34 @@ let busyButton = null;
  * focusResult moves the focus from a control that is gone to the message about its action, or else to the headline. Otherwise
  * people who use the keyboard would have to begin at the top of the page again.
  * @param {Element} place
+ * @param {boolean} hasActed whether the control was a button, whose result the reader is waiting for
  */
-function focusResult(place) {
+function focusResult(place, hasActed) {
   const result = place.querySelector('p[role=status]:not([hidden], :empty)') ?? place.querySelector('h1');
   if (!(result instanceof HTMLElement)) return;
   result.tabIndex = -1;
   result.focus({ preventScroll: true });
+  if (hasActed) reveal(result);
+}
+
+/**
+ * messagesIn returns the results and errors of the reader's actions.
+ * @param {Element} place
+ */
+const messagesIn = place => [place, ...place.querySelectorAll('[role=status], p[role=alert]')]
+  .filter(message => message.matches('[role]:not([hidden])') && message.textContent);
+
+/**
+ * reveal scrolls to an element, unless it is in view. On a phone, a result is often a screen away from its button.
+ * @param {Element | null | undefined} target
+ */
+export function reveal(target) {
+  if (!target?.isConnected) return;
+
+  const { left, top, bottom } = target.getBoundingClientRect();
+  const shows = (/** @type {number} */ y) => target.contains(document.elementFromPoint(left + 2, y));
+  const isInBar = target.closest('.tray, .beside .decide') && top >= 0 && top < innerHeight;
+  if (!isInBar && !(shows(top + 2) && shows(bottom - 2))) target.scrollIntoView({ block: 'nearest' });
 }
 
 function renewChildren(place, wanted) {

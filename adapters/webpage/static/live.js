@@ -8,6 +8,8 @@ const calm = 60_000, moving = 5_000; // ms
 
 const soonest = 1_000, latest = 30_000; // between two looks, and after failures
 
+const longestPoll = 27_000; // ms. The service answers /v1/changes after 25 s.
+
 // If a look takes long, as it can with many operations, the next pause is so many times as long.
 const rest = 4;
 
@@ -15,7 +17,7 @@ let cursor = ''; // how far the record was when it was last asked
 
 // follow calls look now, and again whenever the record has changed, until signal ends it. It
 // returns after the first look, or throws its error. look returns whether anything is in progress.
-// lost gets later errors with the time of the last success, and null once a look succeeds.
+// lost gets later errors, and null whenever the view is known to be current.
 export async function follow(look, signal, lost) {
   let seen, took, moves = await timed();
   lost(null);
@@ -33,7 +35,7 @@ export async function follow(look, signal, lost) {
     for (let failures = 0; !signal.aborted;) {
       try {
         // After a failure it looks at once, so that a warning disappears with its cause.
-        const changed = failures > 0 || await change(moves ? moving : calm, signal);
+        const changed = failures > 0 || await change(moves ? moving : calm, signal, () => lost(null));
         const due = changed || Date.now() - seen >= (moves ? moving : calm);
         if (signal.aborted || document.hidden || !due) continue;
         // On a busy service a view is drawn each second, and no more often.
@@ -46,7 +48,7 @@ export async function follow(look, signal, lost) {
         if (signal.aborted) return;
         failures++;
         // Single failures aren't shown.
-        if (failures > 1) lost(problem, seen);
+        if (failures > 1) lost(problem);
         // Not all at the same moment, after the service has been away.
         const wait = Math.min(soonest * 2 ** (failures - 1), latest) * (0.75 + Math.random() / 2);
         await pause(Math.max(wait, problem.retryAfter * 1000 || 0), signal);
@@ -56,8 +58,8 @@ export async function follow(look, signal, lost) {
 }
 
 // change waits until the record has changed, but no longer than most. A hidden page sends no
-// requests, and becoming visible counts as a change.
-async function change(most, signal) {
+// requests, and becoming visible counts as a change. It calls `answered` if the service has answered.
+async function change(most, signal, answered) {
   if (document.hidden) {
     await new Promise(resolve => {
       document.addEventListener('visibilitychange', resolve, { once: true });
@@ -72,7 +74,9 @@ async function change(most, signal) {
   signal.addEventListener('abort', stop, { signal: wait.signal });
   try {
     const before = cursor;
-    const answer = await get(`/v1/changes${cursor && `?after=${encodeURIComponent(cursor)}`}`, { signal: wait.signal });
+    const path = `/v1/changes${cursor && `?after=${encodeURIComponent(cursor)}`}`;
+    const answer = await get(path, { signal: wait.signal, usual: longestPoll });
+    answered();
     cursor = answer.cursor;
     return cursor !== before;
   } catch (problem) {

@@ -42,6 +42,24 @@ export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
 // isAboutBackups reports whether a gap in a plan may hide backups.
 export const isAboutBackups = gap => gap.what.startsWith('backups');
 
+/**
+ * inPageWords replaces what a refusal says for programs and terminals.
+ * @param {string} message
+ */
+export const inPageWords = message => message
+  .replace(/^((document\.)?set_aside|freeze): /, '')
+  .replace(/^expected length >= 1$/, 'it is empty')
+  .replace(/^expected length <= (\d+)$/, 'it may have at most $1 characters')
+  .replace('With --shut-down, writ shuts it down first', 'Or tick “Shut it down first”')
+  .replace('add --shut-down', 'tick “Shut it down first”');
+
+/**
+ * withoutDigests rewords an obstacle that only compares two digests.
+ * @param {string} text
+ */
+export const withoutDigests = text => text.replace(
+  /^signed for .*[0-9a-f]{40}.*[0-9a-f]{40}"?( \(.*?\))?(;.*)?$/s, 'it is no longer what the request describes$1. Request it again');
+
 // isCaller reports whether a recorded name is a caller's. The service's own names are in parentheses.
 export const isCaller = name => !name.startsWith('(') || !name.endsWith(')');
 

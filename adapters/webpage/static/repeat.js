@@ -63,10 +63,11 @@ function whyDecline(status, submitter) {
  * @param {{session: {name: string, scopes: string[]}, signal: AbortSignal}} context
  * @param {() => void} draw shows the view
  * @param {() => Promise<unknown>} look reads the view again
+ * @param {{isOpen?: boolean, reason?: string}} [draft] of the view's other Decline
  * @returns {(status: Status | undefined, submitter?: string) => (Element | false)[]}
  */
-export function repeatNote({ session, signal }, draw, look) {
-  const answers = decliner(draw, decline);
+export function repeatNote({ session, signal }, draw, look, draft = {}) {
+  const answers = decliner(draw, decline, draft);
   const mayTry = ['void', 'submit', 'request'].some(scope => session.scopes.includes(scope));
   let nonce = '', said = '', busy = false, undecided = false;
 
@@ -88,6 +89,7 @@ export function repeatNote({ session, signal }, draw, look) {
     say(problem ? `${undecided ? 'It may still run. ' : ''}${textOf(problem)}` : '');
 
     await look().catch(() => {}); // the view follows the record, and tries again
+    return !undecided;
   }
 
   return (status, submitter) => {

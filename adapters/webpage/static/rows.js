@@ -3,10 +3,11 @@
 import { whyInFlight } from './advice.js';
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
+import { claims, disagree, signedAnswers } from './claims.js';
 import { time } from './time.js';
 import {
-  askerText, capital, fullStop, guestState, holdText, lacksApproval, listText, named, newsText, orderText, outcomeOf, plain, questionText,
-  runsAt, signersText, targetText, underOrderOf, whyText,
+  askerText, fullStop, guestState, holdText, isOpen, isSubmitted, lacksApproval, listText, named, newsText, orderText, outcomeOf, plain,
+  questionText, runsAt, signersText, targetText, underOrderOf, whyText,
 } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
@@ -33,6 +34,18 @@ function requestRow(r, me) {
     small: guestState(r) === 'stranded' ? 'Stranded'
       : lacksApproval(r) ? ['Expires ', time(r.expires_at)]
       : r.class === 'host-call' ? 'Runs when it is repeated' : holdText(r) || ['Runs ', time(runsAt(r))],
+  });
+}
+
+// outcomeRow shows how a request stands that needs nothing more from the reader. `op` is its operation, once it is submitted.
+export function outcomeRow(r, op, me) {
+  if (isOpen(r)) return requestRow(r, me);
+
+  const now = isSubmitted(r) && r.status?.outcome !== 'declined' ? op : { ...r, state: 'voided', ended_by: r.status?.ended_by };
+  const { word, sign, colour } = outcomeOf(now, now.indeterminate);
+  return row({
+    key: r.nonce, href: `#/request/${r.nonce}`, colour, sign, title: named(newsText(now, now.indeterminate), r), state: word,
+    about: [now.ended_by && `By ${now.ended_by}. `, whyText({ ...now, detail: now.detail ?? r.why }, r.name)],
   });
 }
 
@@ -88,18 +101,22 @@ export const attentionRow = e => row({
 });
 
 // unknownRow shows an operation whose outcome people have to settle.
-export const unknownRow = o => row({
-  key: o.op_id ?? o.nonce,
-  href: o.nonce && `#/${o.corrupt ? 'op' : 'settle'}/${o.nonce}`,
-  colour: 'look',
-  sign: 'unknown',
-  title: named(questionText(o), o),
-  about: o.corrupt ? fullStop(o.corrupt) : [
-    whyInFlight(o), o.resolutions?.length > 0 && ` ${listText(o.resolutions[0].signed_by)} looked and signed.`,
-  ],
-  state: o.corrupt ? 'Record unreadable' : 'Outcome unknown',
-  small: o.resolutions?.length > 0 ? `${o.resolutions[0].signed_by.length} of ${o.resolutions[0].needed} signed` : time(o.since),
-});
+export function unknownRow(o) {
+  const answers = signedAnswers(o), [first] = answers, differ = disagree(answers);
+  const signed = differ
+    ? ` People disagree: ${answers.map(a => `${listText(a.signed_by)} signed “${claims[a.effect].short}”`).join(', and ')}.`
+    : first && ` ${listText([...new Set(answers.flatMap(a => a.signed_by))])} looked and signed.`;
+  return row({
+    key: o.op_id ?? o.nonce,
+    href: o.nonce && `#/${o.corrupt ? 'op' : 'settle'}/${o.nonce}`,
+    colour: 'look',
+    sign: 'unknown',
+    title: named(questionText(o), o),
+    about: o.corrupt ? fullStop(o.corrupt) : [whyInFlight(o), signed],
+    state: o.corrupt ? 'Record unreadable' : 'Outcome unknown',
+    small: answers.length > 1 ? `${answers.length} answers` : first ? `${first.signed_by.length} of ${first.needed} signed` : time(o.since),
+  });
+}
 
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({
@@ -145,7 +162,7 @@ export function moreButton(text, more) {
     type: 'button',
     onclick: async event => {
       event.target.disabled = true;
-      await more().catch(problem => { event.target.textContent = `${capital(textOf(problem))} Try again`; });
+      await more().catch(problem => { event.target.textContent = `${textOf(problem)} Try again`; });
       event.target.disabled = false;
     },
   }, text));

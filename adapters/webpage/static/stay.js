@@ -4,11 +4,12 @@ import { insisting, textOf } from './api.js';
 import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
 import { awaitMarks, callEach } from './keepmany.js';
+import { addFateOfRow, followResults, progressText, summaryText } from './keepresult.js';
 import { reachOfNo } from './lateno.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { momentText, time } from './time.js';
-import { fullStop, guestState, guestWhy, holdText, lacksApproval, noReason, quotedReason, runsAt, targetText } from './words.js';
+import { guestState, guestWhy, holdText, isOpen, lacksApproval, noReason, quotedReason, runsAt, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ status, missing, signed, needed }) {
@@ -25,38 +26,38 @@ const takesKeep = g => !isLeaving(g) || guestState(g) === 'destroying';
 // isMoving reports whether the guest's state is about to change without people.
 export const isMoving = g => isLeaving(g) || guestState(g) === 'entering';
 
-// keptText says what a keep has done, by the state that the service has recorded.
-export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
-  if (state === 'gone') return `${targetText(g)} can’t be kept: it was destroyed outside writ, or by another operation.`;
-  const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why, g.name);
-  const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
-  return `${targetText(g)} ${done}. ${more}`.trim();
+/**
+ * readBin reads the recycle bin. A guest gets the member `hurry` if an open request would destroy it before its day.
+ * @param {{get: (path: string) => Promise<any>}} context
+ */
+export async function readBin({ get }) {
+  const [bin, hurries] = await Promise.all([get('/v1/bin'), readHurries(get)]);
+  for (const g of bin.guests) g.hurry = hurryOf(g, hurries);
+  return bin;
 }
 
-// resultText says what became of a guest. `plain` is true if that needs no more words than “kept”.
-function resultText({ g, kept, failure }) {
-  if (!kept) return { text: failure };
-  const { wait, stopped_orders: stopped } = kept;
-  if (!wait) return { text: `${targetText(g)} no longer waited, so it isn’t protected. Its open orders are declined.` };
-  const count = stopped > 1 ? ` The keep has stopped ${stopped} orders.` : '';
-  return { text: keptText(g, wait, noReason) + count, plain: wait.state === 'kept' && wait.why === noReason && !count };
+/**
+ * readHurries returns the open requests that “Destroy now” has made.
+ * @param {(path: string) => Promise<any>} get
+ */
+export async function readHurries(get) {
+  const all = [];
+  let next = '';
+  do {
+    const page = await get(`/v1/requests?state=open&at_once=true&limit=200${next && `&cursor=${encodeURIComponent(next)}`}`);
+    all.push(...page.requests);
+    next = page.next;
+  } while (next);
+  return all.filter(r => isOpen(r) && !r.status?.blocked);
 }
 
-// progressText says which guests are safe, while they are losing their marks.
-function progressText(results, done, total) {
-  const safe = results.filter(r => r.kept?.wait), others = results.filter(r => !r.kept?.wait);
-  const who = results.length === 1 ? `${targetText(results[0].g)} is` : `${safe.length} of ${results.length} guests are`;
-  const count = total > 1 ? `: ${done} of ${total} are done` : '';
-  return [`${who} safe.`, ...others.map(r => resultText(r).text), `writ is removing the marks of the recycle bin${count}.`].join(' ');
-}
+// hurryOf returns the request that is closest to destroying a guest at once. An approved one is the guest's own order by then.
+export const hurryOf = (g, hurries) => hurries
+  .filter(r => r.nonce !== g.nonce && r.target.guest.vmid === g.target.guest.vmid && !isLeaving(g))
+  .sort((a, b) => (a.needed - a.approvals.length) - (b.needed - b.approvals.length))[0];
 
-// rotationWarning names the tools that some keeps stop, and the command that lets them go on. It is empty if there are none.
-export function rotationWarning(keeps) {
-  const stopped = keeps.flatMap(r => r?.stopped_rotations?.map(s => ({ ...s, vmid: r.target.guest.vmid })) ?? []);
-  const all = (member, separator) => [...new Set(stopped.map(s => s[member]))].join(separator);
-  return stopped.length === 0 ? '' : `A keep also protects snapshots, so ${all('client', ' and ')} can’t delete old ones, and they pile up. ` +
-    `To let the rotation go on: writ standing renew ${all('standing_order', ' ')} --kept ${all('vmid', ',')}`;
-}
+// hurryText says how far such a request is from running.
+export const hurryText = r => missingText({ ...r, signed: r.approvals.length }) || 'It is approved';
 
 // mayWithdraw reports whether the reader may end a request, and with that keep its guest.
 export const mayWithdraw = (request, session) => session.scopes.includes('void') ||
@@ -89,6 +90,8 @@ export function burstsOf(guests) {
 export function keeper({ session, signal }, draw, look) {
   const keeping = new Set();
   let said = '';
+  let following = new AbortController(); // the results that are shown
+  signal.addEventListener('abort', () => following.abort());
 
   function say(text) {
     said = text;
@@ -103,7 +106,7 @@ export function keeper({ session, signal }, draw, look) {
     } catch (problem) {
       const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
       const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
-      return { g, failure: `${targetText(g)}: ${textOf(problem)}${again}` };
+      return { g, failure: `${targetText(g)}: ${textOf(problem, g.name)}${again}`, isUndecided: undecided };
     }
   }
 
@@ -112,20 +115,22 @@ export function keeper({ session, signal }, draw, look) {
     guests = guests.filter(g => !keeping.has(g.nonce));
     if (guests.length === 0) return;
     for (const g of guests) keeping.add(g.nonce);
-    draw();
+    following.abort();
+    say(`Keeping ${guests.length === 1 ? targetText(guests[0]) : `${guests.length} guests`}…`);
 
     const post = insisting(say);
     const results = await callEach(guests, g => keepOne(g, post));
+    await callEach(results, addFateOfRow);
 
     const answers = results.flatMap(r => r.kept ?? []);
     await awaitMarks(answers, signal, (done, total) => say(progressText(results, done, total)));
     if (signal.aborted) return;
 
-    const texts = results.map(resultText);
-    const plain = texts.filter(r => r.plain), notable = texts.filter(r => !r.plain);
-    const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
-    said = `${[...notable, ...summary].map(r => r.text).join(' ')} ${rotationWarning(answers)}`.trim();
+    said = summaryText(results);
     for (const g of guests) keeping.delete(g.nonce);
+    following.abort();
+    following = new AbortController();
+    followResults(results, following.signal, () => say(summaryText(results)));
     await look().catch(draw);
   }
 
@@ -198,7 +203,7 @@ export function requester({ get, post, go, session, signal }, draw) {
       return;
     } catch (problem) {
       if (signal.aborted) return;
-      said = `${targetText(g)}: ${textOf(problem)}`;
+      said = `${targetText(g)}: ${textOf(problem, g.name)}`;
       if (problem.status === 0 || problem.status >= 500) said += ' Check the open requests before you ask again.';
     }
     busy = false;
@@ -221,17 +226,19 @@ export function requester({ get, post, go, session, signal }, draw) {
 
 // stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` and `again` are buttons.
 export function stayNote(g, keep, again, { countsApprovals = true } = {}) {
-  const state = guestState(g), reach = reachOfNo(g.status);
-  const title = {
+  const state = guestState(g), reach = reachOfNo(g.status), { hurry } = g;
+  const title = hurry ? 'It is destroyed as soon as a request is approved' : {
     entering: 'It is on its way into the recycle bin',
     waiting: holdText(g) ? 'It stays in the recycle bin for now' : ['In the recycle bin until ', time(runsAt(g), 'within')],
     due: 'Its day has come', gone: 'It was destroyed',
     destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
-  const more = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', guestWhy(state, g.why, g.name)]
-    .filter(Boolean).join(' ');
-  return element('section', { class: 'note quiet stay', key: 'stay' }, icon('bin'), element('div', {},
+  const usual = [countsApprovals && lacksApproval(g) ? `${missingText(g)}.` : '', guestWhy(state, g.why, g.name)];
+  const more = hurry
+    ? [`${hurry.requested_by} chose “Destroy now”. ${hurryText(hurry)}. `, element('a', { href: `#/request/${hurry.nonce}` }, 'Read that request')]
+    : usual.filter(Boolean).join(' ');
+  return element('section', { class: `note ${hurry ? 'harm' : 'quiet'} stay`, key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title),
     more && element('p', {}, more),
     reach && keep && element('p', {}, `${reach.title}.`),

@@ -3,7 +3,9 @@
 import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
-import { decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn } from './phrases.js';
+import {
+  decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn, withoutDigests,
+} from './phrases.js';
 import { beforeReason, rewordings } from './rewordings.js';
 import { withReadersTimes } from './time.js';
 import { mayHaveRun, mayHaveRunText } from './restored.js';
@@ -160,7 +162,7 @@ export function obstacleOf(text, op) {
       more: 'It has the number that the request names, and isn’t the machine that was there before.',
     };
   }
-  if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(rest) };
+  if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(withoutDigests(rest)) };
   if (reasons[field]) return { title: `${what} ${reasons[field]}`, more: fullStop(rest.split('; ').slice(1).join('; ') || rest) };
   return { title: unfit, more: fullStop(rest) };
 }
@@ -184,7 +186,7 @@ export function whyText(op, before) {
   if (op.state === 'voided') return op.ended_by ? quotedReason(op.status?.why || op.detail) : fullStop(op.detail ?? '', op.name);
   if (isRetried(op)) return fullStop(op.status.why ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
-  if (op.state === 'succeeded' && op.status?.why) return fullStop(op.status.why);
+  if (op.state === 'succeeded' && op.status?.why) return fullStop(op.status.why, op.name);
   if (isBlocked(op)) {
     if (obstaclesIn(op.detail).some(isAnotherGuest)) {
       const old = before ?? namesIn(op.detail)?.signed, now = nameNow(op.detail) ?? op.name;

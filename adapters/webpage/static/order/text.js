@@ -26,9 +26,15 @@ function isDeceptive(character) {
   return (c & 0xfffe) === 0xfffe || deceptive.some(([first, last]) => first <= c && c <= last);
 }
 
+// In these places, a joiner or a variation selector changes what people see, so it hides nothing.
+const picture = /\p{Extended_Pictographic}(?:\ufe0f|\p{Emoji_Modifier})?/u.source;
+const keycap = /[#*0-9]\ufe0f\u20e3/u.source;
+const arabicLetter = /[\u0620-\u064a\u066e-\u06d3]/u.source;
+const sign = new RegExp(`(${picture}(?:\u200d${picture})*|${keycap}|${arabicLetter}\u200c(?=${arabicLetter}))|[^ -~]`, 'gu');
+
 // visible makes text from outside an order safe to show: it replaces each deceptive character by
-// its code point.
-export const visible = text => Array.from(String(text), c => isDeceptive(c) ? codePoint(c) : c).join('');
+// its code point, except within an emoji or a Persian word.
+export const visible = text => String(text).replace(sign, (found, isWhole) => !isWhole && isDeceptive(found) ? codePoint(found) : found);
 
 const codePoint = c => `⟨U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩`;
 

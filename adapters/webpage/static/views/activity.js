@@ -14,12 +14,13 @@ const daysOf = { week: 7, month: 30, year: 365 };
 
 // Each filter stands for some outcomes of the service. An address may also name a single outcome, or the class below.
 const filterNames = {
-  '': 'All', done: 'Done', 'running,started': 'Started', 'failed,unknown': 'Trouble', 'blocked,refused,withdrawn': 'Not done',
+  '': 'All', done: 'Done', 'running,started': 'Started', 'failed,unknown,bypassed': 'Trouble',
+  'blocked,refused,withdrawn': 'Not done',
 };
 const recycled = 'guest-set-aside';
 
 // Changes have these outcomes, too. Only operations are counted.
-const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done'];
+const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done', 'bypassed'];
 
 const kinds = { '': 'Everything', operation: 'Operations', change: 'Other changes' };
 
@@ -31,7 +32,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   const filters = () => ({ search: wanted, person, from: span === 'all' ? '' : midnight(daysOf[span] ?? 30) });
   const ask = (path, filters) =>
     get(`${path}?keeps_once=true&${new URLSearchParams(Object.entries(filters).filter(([, value]) => value))}`);
-  let items = [], more, counts, chartOf, inBin, recorded = false, lags = false, gaps = [];
+  let items = [], more, counts, chartOf, inBin, recorded = false, lags = false, gaps = [], bypassed = false;
+  let typed = wanted; // a filter also applies what is in the search field
   // Readers who come back to this list see as much of it as before.
   let wants = history.state?.wants ?? atOnce;
 
@@ -39,10 +41,11 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
 
   async function look() {
     const plain = !wanted && !person && span === 'month', lately = ask('/v1/ops/counts', { from: midnight(30) });
-    const [list, matching, all,
-      bin] = await Promise.all([
-        read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin'),
-      ]);
+    const [list, matching, all, bin, outside] = await Promise.all([
+      read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin'),
+      !recorded && ask('/v1/activity', { ...filters(), outcome: 'bypassed', limit: 1 }),
+    ]);
+    bypassed = outside && outside.items.length > 0;
     [items, counts, chartOf, inBin] = [list, matching, all, bin?.guests.length ?? 0];
     draw();
     return lags || items.some(i => (i.op ?? i.change)?.outcome === 'running');
@@ -61,7 +64,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
         limit: Math.min(wants - found.length, most),
         cursor: next,
       });
-      found.push(...page.items);
+      found.push(...page.items.filter(i => outcome !== 'done' || !i.destroyed_outside)); // those are under Trouble
       next = page.next;
       gaps = page.incomplete ?? [];
       lags = page.caught_up === false; // other gaps can last, such as the changes at another instance's gateway
@@ -72,7 +75,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   }
 
   function draw() {
-    const chosen = { wanted, outcome, person, span, kind };
+    const chosen = { wanted: typed, outcome, person, span, kind };
     const go = change => `#/ops/${Object.values({ ...chosen, ...change }).map(encodeURIComponent).join('/').replace(/\/$/, '')}`;
     const choice = (label, name, options) =>
       element('label', {}, label, element('select', { name, onchange: event => context.go(go({ [name]: event.target.value })) },
@@ -81,8 +84,9 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const period = span === 'all' ? 'in all' : `in ${daysOf[span] ?? 30} days`;
     const blocked = sum(counts.groups, g => g.outcome === 'blocked');
     const has = name => g => !name || name.split(',').includes(g.outcome) || g.class === name;
-    const mixed = recorded && kind !== 'operation', decided = items.some(i => i.decision);
-    const counted = name => !(mixed && name.split(',').some(o => shared.includes(o))) && (name !== '' || !decided);
+    // A filter only has a number if all its rows are operations. All also lists decisions.
+    const hasOthers = o => o === '' || (recorded && shared.includes(o)) || (bypassed && o === 'bypassed');
+    const counted = name => kind === 'operation' || !name.split(',').some(hasOthers);
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const blockedText = blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : '';
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
@@ -107,13 +111,18 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
                 type: 'search',
                 name: 'wanted',
                 value: wanted,
+                maxlength: 255,
+                oninput: event => {
+                  typed = event.target.value.trim();
+                  draw();
+                },
                 placeholder: 'Guest, number, person or reason',
                 autocomplete: 'off',
                 spellcheck: 'false',
                 enterkeyhint: 'search',
               })),
             choice('Person', 'person', { '': 'Anyone', ...Object.fromEntries(people.map(p => [p, p])) }), choice('Time', 'span', spans),
-            (recorded || kind) && choice('Show', 'kind', kinds)),
+            (recorded || bypassed || kind) && choice('Show', 'kind', kinds)),
           element('nav', { class: 'filters', 'aria-label': 'Outcome' },
             present.map(name =>
               element('a', { key: name || 'all', href: go({ outcome: name }), 'aria-current': name === outcome && 'true' },
@@ -129,7 +138,11 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
           await look();
           history.replaceState({ ...history.state, wants }, '');
         }),
-        chartOf.groups.length > 0 && chart(chartOf, Date.parse(midnight(30)))));
+        chartOf.groups.length > 0 && [
+          chart(chartOf, Date.parse(midnight(30))),
+          element('p', { key: 'total', class: 'under' },
+            'The report for auditors has another total: it only counts the operations that needed approval and were attempted.'),
+        ]));
     function find(text) {
       context.go(/^[0-9a-f]{32,128}$/.test(text) ? `#/op/${text}` : go({ wanted: text }));
     }
@@ -180,7 +193,8 @@ const opRow = o => ({
     o.status?.settled_by && element('small', {}, `settled by ${listText(o.status.settled_by)}`),
   ],
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
-    element('small', {}, whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`))],
+    element('small', {}, whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`)),
+    o.attempt > 1 && element('small', {}, `This was attempt ${o.attempt}. The earlier ${o.attempt === 2 ? 'one' : 'ones'} failed.`)],
 });
 
 const changeRow = c => ({
@@ -215,11 +229,11 @@ const outsideRow = o => ({
 
 // chart shows how many operations began on each of the last 30 days, from the first day on.
 function chart({ groups, complete }, first) {
-  const kinds = { done: 'done', blocked: 'safe', failed: 'harm', unknown: 'look' };
+  const kinds = { done: 'done', blocked: 'safe', failed: 'harm', unknown: 'look', running: 'yours' };
   const days = Array.from({ length: 30 }, () => ({}));
   for (const { day: of, outcome, ops } of groups) {
     const at = days[Math.round((Date.parse(of) - first) / day)];
-    if (at && outcome !== 'withdrawn') at[kinds[outcome] ? outcome : 'done'] = (at[kinds[outcome] ? outcome : 'done'] ?? 0) + ops;
+    if (at && kinds[outcome]) at[outcome] = (at[outcome] ?? 0) + ops;
   }
   const most = Math.max(...days.map(d => Object.values(d).reduce((a, b) => a + b, 0)), 1), unit = Math.min(9, 62 / most);
   const sum = kind => days.reduce((n, d) => n + (d[kind] ?? 0), 0);

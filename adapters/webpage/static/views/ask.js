@@ -1,14 +1,16 @@
 // Requests an operation, which others then approve: as `writ request` does. #/ask/qemu/105 names the guest.
 
 import { textOf } from '../api.js';
+import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, stateText } from '../facts.js';
 import { classes, parameters } from '../order/classes.js';
 import { tidyReason } from '../order/text.js';
 import { totalSize } from '../order/words.js';
 import { decodeObstacle, isStillRunning } from '../phrases.js';
+import { reasonField } from '../reason.js';
 import { dayText } from '../time.js';
-import { listText, obstacleOf, unfit } from '../words.js';
+import { guestState, listText, obstacleOf, targetText, unfit } from '../words.js';
 
 // Classes whose description is too short for a list.
 const verbs = {
@@ -29,7 +31,8 @@ const pools = {
 export async function show(place, [type, vmid], context) {
   const { get, post, session } = context;
   const state = { class: 'guest-destroy', busy: false, said: [], plan: undefined, shutDown: false, days: 0 };
-  let guests = [];
+  const draft = {}; // the reason
+  let guests = [], unlisted = ''; // why there is no list
   // A click on a button ends the input before it. If the page changed before the click is complete, it would miss the button.
   let released = Promise.resolve();
   place.addEventListener('pointerdown', () => {
@@ -39,9 +42,9 @@ export async function show(place, [type, vmid], context) {
   }, { signal: context.signal });
   context.title('Request an operation');
   await context.follow(async () => {
-    ({ guests } = await get('/v1/guests').catch(problem => {
+    ({ guests, unlisted = '' } = await get('/v1/guests').catch(problem => {
       if (problem.status === 0) throw problem;
-      return { guests: [] }; // callers that can't list guests type the number
+      return { guests: [], unlisted: textOf(problem) }; // callers that can't list guests type the number
     }));
     draw();
     return guests.length === 0;
@@ -72,7 +75,7 @@ export async function show(place, [type, vmid], context) {
             [...new Set(classes.filter(c => !c.benign && c.on.length > 0).map(c => c.name))].map(name => element('option', { value: name }, verbOf(name))))),
           onGuest ? guestFields() : otherFields(state.class),
           names.filter(name => !ticks.includes(name)).map(name => parameter(state.class, name, required(name))),
-          field('reason', 'Reason', input('reason', { required: true, maxlength: 1024 }), 'One line, for approvers and the record'),
+          reasonField(draft, { hint: 'One line, for approvers and the record' }),
           field('days', 'In how many days?',
             input('days', { type: 'number', min: 0, max: 3650, placeholder: 'Once it is approved', oninput: event => {
               state.days = Number(event.target.value);
@@ -90,11 +93,12 @@ export async function show(place, [type, vmid], context) {
                 'Such as 8h or 2d, as long as the role allows'),
               field('role', 'Role that approves', input('role'), 'Without one, the role that needs the fewest people'),
               onGuest && tick('strict', 'Any change of the guest’s configuration ends the request'))),
+          element('div', { key: 'effects', class: 'if-narrow' }, state.plan && effects(state)),
           element('p', { key: 'send' },
             element('button', { class: 'first', disabled: state.busy },
               state.busy ? 'Looking at the target…' : 'Send the request'))),
         element('p', { role: 'status', key: 'said' }, state.said)),
-      element('aside', {}, state.plan && effects(state)));
+      element('aside', { class: 'if-wide' }, state.plan && effects(state)));
   }
 
   function guestFields() {
@@ -115,12 +119,14 @@ export async function show(place, [type, vmid], context) {
     const asked = new FormData(form);
     state.shutDown = asked.has('shut_down');
     try {
-      const { class: cls, target: { guest }, params } = intentOf(asked, guests);
+      const { class: cls, target: { guest }, params } = intentOf(asked, guests, unlisted);
       if (!guest) throw new Error();
       if (state.shutDown) delete params.force_stop; // it is the shutdown's
       const query = new URLSearchParams({ class: cls, ...guest, ...params });
-      const plan = await get(`/v1/plan?${query}`);
-      state.plan = { ...plan, name: guests.find(g => g.vmid === guest.vmid)?.name };
+      query.set('as_request', 'true');
+      if (asked.get('role').trim()) query.set('role', asked.get('role').trim());
+      const [plan, stay] = await Promise.all([get(`/v1/plan?${query}`), stayOf({ class: cls, target: { guest } })]);
+      state.plan = { ...plan, stay, name: guests.find(g => g.vmid === guest.vmid)?.name };
     } catch {
       state.plan = undefined; // incomplete, or this caller can't see it
     }
@@ -128,25 +134,44 @@ export async function show(place, [type, vmid], context) {
     if (!context.signal.aborted) draw();
   }
 
+  // stayOf returns the guest in the recycle bin that a request would destroy, if its own request still stands.
+  async function stayOf({ class: cls, target: { guest } }) {
+    if (cls !== 'guest-destroy') return undefined;
+    const { guests: waiting } = await get('/v1/bin');
+    return waiting.find(g => g.target.guest.vmid === guest.vmid && ['entering', 'waiting', 'due'].includes(guestState(g)));
+  }
+
+  // mayReplace asks before a request ends an earlier one. It reads the recycle bin again, because the preview may be old.
+  async function mayReplace(intent) {
+    const stay = await stayOf(intent);
+    if (!stay) return true;
+
+    const question = `Replace the request for ${targetText(stay)}?`;
+    return askFirst({ question, more: replacement(stay), yes: 'Replace it' }, context.signal);
+  }
+
   async function ask(form) {
     if (state.busy) return;
     const began = Date.now();
     try {
-      const body = { intent: intentOf(form, guests), reason: tidyReason(form.get('reason')) };
+      const body = { intent: intentOf(form, guests, unlisted), reason: tidyReason(form.get('reason')) };
       for (const name of ['valid_for', 'role']) if (form.get(name)?.trim()) body[name] = form.get(name).trim();
       for (const name of ['strict', 'shut_down']) if (form.get(name)) body[name] = true;
+      if (isOwnName(form.get('guest')?.trim())) body.expect = { name: form.get('guest').trim() }; // the list of guests may be old
       if (Number(form.get('days')) > 0) body.in = `${form.get('days')}d`;
       Object.assign(state, { busy: true, said: [] });
       draw();
-      context.go(`#/request/${(await post('/v1/requests', body)).nonce}`);
-      return;
+      if (await mayReplace(body.intent)) {
+        context.go(`#/request/${(await post('/v1/requests', body)).nonce}`);
+        return;
+      }
     } catch (problem) {
       if (context.signal.aborted) return;
-      state.said = [textOf(problem)];
+      state.said = [textOf(problem, form.get('guest')?.trim())];
       if (problem.status === 0 || problem.status >= 500) state.said.push(' ', await whatBecame(form, began));
     }
     state.busy = false;
-    draw();
+    if (!context.signal.aborted) draw();
   }
 
   // whatBecame looks for the request after a lost answer: sending it again would make another one.
@@ -168,7 +193,19 @@ export async function show(place, [type, vmid], context) {
 const needStopped = ['guest-destroy', 'restore-overwrite'];
 const isRunning = obstacle => isStillRunning(decodeObstacle(obstacle));
 
+// replacement says what a new request does to that of a guest in the recycle bin.
+function replacement(stay) {
+  const loss = stay.standing ? 'The new one needs approvals.' : stay.signed > 0 && 'Its approvals then no longer count.';
+  return [
+    `${targetText(stay)} is already in the recycle bin. A new request ends `,
+    element('a', { href: `#/request/${stay.nonce}` }, 'its present request'), '. ', loss,
+  ];
+}
+
 function effects({ plan, shutDown, days }) {
+  const { wait, stay } = plan;
+  const day = Math.max(days > 0 ? Date.now() + days * 86_400_000 : 0, wait?.recycle_bin ? Date.parse(wait.until) : 0);
+  const isWritsMark = obstacle => stay && decodeObstacle(obstacle).field === 'protection';
   const size = totalSize(plan.takes_away), snapshots = plan.takes_away.filter(i => i.kind === 'snapshot').length;
   const lost = [
     size === 'unknown size' ? 'Data of unknown size' : size,
@@ -183,10 +220,12 @@ function effects({ plan, shutDown, days }) {
     ['State', plan.obstacles.some(isRunning) && stateText('look', 'Running')],
     ['Lost', listText(lost) || (plan.takes_away.length > 0 ? `${plan.takes_away.length} things` : 'Nothing for good')],
     ['Backup', backupFact(plan)],
-    ['Kept until', days > 0 && dayText(new Date(Date.now() + days * 86_400_000))],
+    ['Recycle bin', wait && (wait.recycle_bin ? 'Yes' : stateText('harm', 'No', ': there is no undo'))],
+    ['Kept until', day > 0 && dayText(new Date(day))],
+    ['Replaces', stay && replacement(stay)],
     [
       'In the way',
-      plan.obstacles.filter(o => !(shutDown && isRunning(o)))
+      plan.obstacles.filter(o => !(shutDown && isRunning(o)) && !isWritsMark(o))
         .map(o => element('p', {}, stateText('look', inShort(obstacleOf(o, plan))))),
     ],
   ]));
@@ -223,10 +262,10 @@ const otherFields = name => [
   field('node', 'Node', input('node', { required: true })),
 ];
 
-function intentOf(form, guests) {
+function intentOf(form, guests, unlisted) {
   const text = name => form.get(name)?.trim() ?? '', target = {}, params = {};
   const name = text('class');
-  if (form.has('guest')) target.guest = guestOf(text('guest'), text('type'), guests);
+  if (form.has('guest')) target.guest = guestOf(text('guest'), text('type'), guests, unlisted);
   else target.node = text('node');
   if (form.has('kind')) {
     const [kind, object] = [text('kind'), text('object')];
@@ -240,6 +279,9 @@ function intentOf(form, guests) {
   return { class: name, target, params };
 }
 
+// isOwnName reports whether a text is a guest's name. The host lists a guest without one as “VM 105” or “CT105”.
+const isOwnName = text => Boolean(text) && !/^(VM |CT)?\d+$/.test(text);
+
 // namesOf returns a function that names guests. If several have the same name, it returns their numbers.
 function namesOf(guests) {
   const names = new Map();
@@ -247,11 +289,12 @@ function namesOf(guests) {
   return ({ name, vmid }) => name && names.get(name) === 1 ? name : String(vmid);
 }
 
-// guestOf finds the guest with this name or number.
-function guestOf(said, type, guests) {
+// guestOf finds the guest with this name or number. `unlisted` says why the list of guests is missing.
+function guestOf(said, type, guests, unlisted) {
   const meant = guests.filter(g => String(g.vmid) === said || g.name === said);
   if (meant.length > 1) throw new Error(`${meant.length} guests are called ${said}: ${meant.map(g => g.vmid).join(', ')}. Use the number.`);
   if (meant.length === 1) return { type: meant[0].type, vmid: meant[0].vmid };
-  if (!/^\d+$/.test(said)) throw new Error(`No guest is called ${said}, or writ can’t see it.`);
-  return { type: type || 'qemu', vmid: Number(said) };
+  if (/^\d+$/.test(said)) return { type: type || 'qemu', vmid: Number(said) };
+  if (unlisted) throw new Error(`The guests can’t be listed, so use the number of ${said}. ${unlisted}`);
+  throw new Error(`No guest is called ${said}, or writ can’t see it.`);
 }

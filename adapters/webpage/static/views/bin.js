@@ -4,11 +4,14 @@ import { textOf } from '../api.js';
 import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
+import { freezeNote, freezer, readFreeze } from '../frozen.js';
 import { reachOfNo } from '../lateno.js';
 import { fromBase64 } from '../order/bytes.js';
 import { readOrder } from '../order/document.js';
 import { mayDestroyNow } from '../order/signing.js';
-import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
+import { tidyReason } from '../order/text.js';
+import { reasonField } from '../reason.js';
+import { hurryOf, hurryText, isLeaving, isMoving, keeper, missingText, readBin, readHurries, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, capital, countText, guestState, guestWhy, holdText, kindText, lacksApproval, runsAt, targetText } from '../words.js';
 
@@ -18,15 +21,16 @@ const guestsPerCall = 25; // as many as GET /v1/backups takes
 export async function show(place, _params, context) {
   const { get, post, session } = context;
   const plans = new Map(); // by request: the part of a plan that has the guest's backups, or null if they can't be read
-  const keep = keeper(context, draw, look), again = requester(context, draw);
+  const keep = keeper(context, draw, look), again = requester(context, draw), stop = freezer(context, draw, look);
+  const drafts = new Map(); // by request: the reason for “Destroy now”
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
-  let offersNow = false, partial = false, unreadable = 0;
+  let offersNow = false, partial = false, unreadable = 0, freeze;
 
   context.title('Recycle bin');
   await context.follow(look);
 
   async function look() {
-    ({ guests, storages, partial, unreadable = 0 } = await get('/v1/bin'));
+    [{ guests, storages, partial, unreadable = 0 }, freeze] = await Promise.all([readBin(context), readFreeze(context)]);
     offersNow = session.scopes.includes('request') && await canBeApproved();
     draw();
     findBackups();
@@ -63,32 +67,35 @@ export async function show(place, _params, context) {
 
   // destroyNow requests the guest's own operation without the wait, and shows the request, which people then sign.
   async function destroyNow(g) {
-    const answer = await askFirst({
+    const draft = drafts.get(g.nonce) ?? {};
+    drafts.set(g.nonce, draft);
+    const agrees = await askFirst({
       question: `Destroy ${targetText(g)} now?`,
-      more: 'As soon as people approve your request, the guest is destroyed for good, and can’t be kept any more.',
-      needsReason: true,
+      more: 'As soon as people approve your request, the guest is destroyed for good, and can’t be kept any more.' +
+        (freeze ? ' The freeze doesn’t stop that.' : ''),
+      field: reasonField(draft),
     }, context.signal);
-    if (!answer) return;
+    if (!agrees) return;
 
     [requesting, refusal] = [true, ''];
     draw();
     try {
-      const { class: cls, params, set_aside } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
-      const made = await post('/v1/requests', {
-        intent: { class: cls, target: { guest: g.target.guest }, params },
-        reason: answer.reason,
-        at_once: true,
-        set_aside,
-      });
+      const made = hurryOf(g, await readHurries(get)) ?? await requestAtOnce(g, draft.reason); // a colleague may have been faster
       context.go(`#/request/${made.nonce}`);
       return;
     } catch (problem) {
       if (context.signal.aborted) return;
-      refusal = `${targetText(g)}: ${problem.message.includes('\n') ? problem.message : textOf(problem)}`;
+      refusal = `${targetText(g)}: ${problem.message.includes('\n') ? problem.message : textOf(problem, g.name)}`;
       if (problem.status === 0 || problem.status >= 500) refusal += ' Check the open requests before you ask again.';
     }
     requesting = false;
     draw();
+  }
+
+  async function requestAtOnce(g, reason) {
+    const { class: cls, params, set_aside } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
+    const intent = { class: cls, target: { guest: g.target.guest }, params };
+    return post('/v1/requests', { intent, reason: tidyReason(reason), at_once: true, set_aside });
   }
 
   // refused shows why there is no request, with the lines that the policy lacks.
@@ -100,7 +107,7 @@ export async function show(place, _params, context) {
 
   function draw() {
     const waiting = guests.filter(g => !isLeaving(g)), size = waiting.every(g => g.size > 0) ? waiting.reduce((n, g) => n + g.size, 0) : 0;
-    const one = waiting.length === 1;
+    const one = waiting.length === 1, hurried = waiting.filter(g => g.hurry).length;
     const none = unreadable > 0 ? 'What is in the recycle bin is unknown'
       : partial ? 'None of your requests has a guest in the recycle bin' : 'The recycle bin is empty';
     renew(place,
@@ -109,6 +116,7 @@ export async function show(place, _params, context) {
           guests.length === 0 ? none
             : waiting.length > 0 ? `${countText(waiting.length, 'guest', 'guests')} can still be kept` : 'Recycle bin'),
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
+          : hurried > 0 ? `${countText(hurried, 'guest is', 'guests are')} destroyed as soon as “Destroy now” is approved.`
           : waiting.length > 0 &&
             (waiting.some(g => holdText(g) || guestState(g) === 'stranded') ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
                 : waiting.some(lacksApproval) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
@@ -130,13 +138,16 @@ export async function show(place, _params, context) {
   // notes come and go. They stand below the table, so that they never move a button from under the reader's finger.
   function notes() {
     return element('div', { class: 'tray', key: 'notes' },
-      unreadable > 0 && element('p', { key: 'unreadable' },
-        stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
-        ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
-      keep.said(),
-      again.said(),
-      refused(),
-      keep.bursts(guests));
+      element('div', { class: 'messages' },
+        keep.said(),
+        again.said(),
+        refused(),
+        stop.said(Boolean(freeze)),
+        unreadable > 0 && element('p', { key: 'unreadable' },
+          stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
+          ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.')),
+      freezeNote(freeze, 'Guests aren’t destroyed on their day until the freeze ends.'),
+      element('div', { class: 'stops', key: 'stops' }, keep.bursts(guests), stop.button(Boolean(freeze))));
   }
 
   function table() {
@@ -158,6 +169,9 @@ export async function show(place, _params, context) {
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
       element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
+        g.hurry && element('a', {
+          class: 'button destroy', key: 'hurry', href: `#/request/${g.hurry.nonce}`, 'aria-label': `See the request: ${targetText(g)}`,
+        }, 'See the request'),
         offersNow && waitsForItsDay(g) &&
           element('button', {
             type: 'button', key: 'now', class: 'destroy', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`,
@@ -171,6 +185,7 @@ const noBackup = () => element('small', { class: 'look' }, element('span', { cla
 // dayOf says when a guest is destroyed, and what is missing for that.
 function dayOf(g) {
   const why = element('small', {}, guestWhy(guestState(g), g.why, g.name)), reach = reachOfNo(g.status);
+  if (g.hurry) return [stateText('harm', 'At once, if approved'), element('small', {}, `“Destroy now”: ${hurryText(g.hurry)}`)];
   if (holdText(g)) return [stateText('look', holdText(g)), g.why && why];
   switch (guestState(g)) {
     case 'leaving': return ['Never, because it was kept', why];
@@ -188,4 +203,4 @@ function dayOf(g) {
   ];
 }
 
-const waitsForItsDay = g => g.since && !isLeaving(g) && !g.at_once;
+const waitsForItsDay = g => g.since && !isLeaving(g) && !g.at_once && !g.hurry;

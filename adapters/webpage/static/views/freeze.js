@@ -1,14 +1,16 @@
-// Ends a freeze with a passkey. The page writes the document itself, for the freeze that it shows.
+// Shows the freezes that are in force, and ends them with a passkey. The page writes the document itself, for the newest one that it shows.
 
 import { textOf } from '../api.js';
 import { element, renew } from '../element.js';
+import { freezer } from '../frozen.js';
 import { base64, bytesOf, hex } from '../order/bytes.js';
 import { payloadOf, readUnfreeze, unfreezes } from '../order/document.js';
 import { tidyReason } from '../order/text.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
+import { reasonField } from '../reason.js';
 import { time } from '../time.js';
-import { guestState, listText, runsAt } from '../words.js';
+import { countText, guestState, listText, runsAt } from '../words.js';
 
 const validFor = 600; // seconds, unless the role allows less
 
@@ -17,34 +19,46 @@ export async function show(place, _params, context) {
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: false, said: '', ended: false };
-  let freeze, policy, bin;
+  const stop = freezer(context, draw, look);
+  const drafts = new Map(); // by freeze, so that no reason is signed for a freeze that the reader hasn't seen
+  let freeze, inForce, policy, bin;
 
   context.title('Freeze');
-  await context.follow(async () => {
-    [{ freeze }, policy, bin] = await Promise.all([get('/v1/standing?recent=true'), get('/v1/policy'), session.recycle_bin && get('/v1/bin')]);
+  await context.follow(look);
+
+  async function look() {
+    [{ freeze, freezes_in_force: inForce = [] }, policy, bin] = await Promise.all([
+      get('/v1/standing?recent=true'), get('/v1/policy'), session.recycle_bin && get('/v1/bin'),
+    ]);
     draw();
-    return true; // /v1/changes doesn't report freezes
-  });
+    return false;
+  }
 
   function draw() {
     if (!freeze.frozen) {
       renew(place, element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, state.ended ? 'The freeze has ended' : 'Nothing is frozen'),
           element('p', { class: 'lead' }, 'Standing orders work, and guests in the recycle bin are destroyed on their day.')),
-        element('p', {}, element('a', { href: '#/' }, 'Back to the start'))));
+        element('p', {}, element('a', { href: '#/' }, 'Back to the start')),
+        element('p', {}, stop.button(false)),
+        stop.said(false)));
       return;
     }
+    const several = inForce.length > 1;
     renew(place, element('div', { class: 'column', key: 'frozen' },
-      element('header', { class: 'head' }, element('h1', {}, 'End the freeze?'),
-        element('p', { class: 'lead' }, `${freeze.by} froze writ `, time(freeze.at, 'within'), `: “${freeze.reason}”`)),
+      element('header', { class: 'head' }, element('h1', {}, `${endText(inForce.length)}?`),
+        inForce.map(f => element('p', { class: 'lead', key: f.freeze }, `${f.by} froze writ `, time(f.at, 'within'), `: “${f.reason}”`))),
       element('article', { class: 'order' },
-        element('header', {}, element('small', {}, 'What you sign'), `Freeze ${freeze.freeze} ends`),
+        element('header', {}, element('small', {}, 'What you sign'), `Freeze ${freeze.freeze} ends`,
+          several && `, and with it ${countText(inForce.length - 1, 'earlier freeze', 'earlier freezes').toLowerCase()}`),
         element('div', {}, element('h3', { class: 'lost' }, 'Guests can be destroyed again'),
           element('p', { class: 'ink' },
             'Programs can use their standing orders, and guests in the recycle bin are destroyed on their day.'),
           bin && released())),
       decide(),
-      element('p', { role: 'status', key: 'said', class: 'after' }, state.said)));
+      element('p', { role: 'status', key: 'said', hidden: !state.said }, state.said),
+      element('p', { key: 'again' }, stop.button(false, 'Freeze for another reason')),
+      stop.said(true)));
   }
 
   function released() {
@@ -69,26 +83,40 @@ export async function show(place, _params, context) {
     if (roles.length === 0) return no('No role can end a freeze. Add unfreeze: true to a role of the policy.');
     if (mine.length === 0) return no(`Only ${listText([...new Set(roles.flatMap(r => r.holders))], 'or')} can end it.`);
     if (!role) {
-      return no('Your role needs more than one passkey for this. Sign in the terminal: ',
-        element('code', {}, `writ sign --unfreeze ${freeze.freeze}`));
+      return inTerminal('Your role needs more than one passkey for this.', mine[0]);
     }
     const { keys, lacks } = passkeysOf(policy, local ? role.holders : [me]);
-    if (lacks) return no(lacks);
+    if (lacks) return inTerminal(lacks, role);
     const others = [...new Set(policy.keys.map(k => k.person))].filter(person => person !== me);
     const number = freeze.freeze;
-    // The key makes a newer freeze clear the form, so that no reason is signed for a freeze that the reader hasn't seen.
+    if (!drafts.has(number)) drafts.set(number, {});
     return element('form', { key: `end-${number}`, onsubmit: event => {
       event.preventDefault();
       end(number, role, keys, new FormData(event.target));
     } },
-      element('label', {}, 'Why can it end?', element('input', { name: 'why', required: true, maxlength: 1024, autocomplete: 'off' }),
-        element('span', { class: 'hint' }, 'One line, for the record')),
+      reasonField(drafts.get(number), { label: 'Why can it end?', name: 'why', hint: 'One line, for the record' }),
       !role.requester_counts && element('label', {}, 'Who asked you to end it?',
         element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'),
           others.map(name => element('option', { value: name }, name))),
         element('span', { class: 'hint' },
           `The role ${role.name} needs a second person. The record says that this name is only your word.`)),
-      element('p', {}, element('button', { class: 'first', disabled: state.busy }, 'End the freeze')));
+      element('p', {}, element('button', { class: 'first', disabled: state.busy }, endText(inForce.length))));
+  }
+
+  // inTerminal shows the commands that end the freeze in a role.
+  function inTerminal(why, role) {
+    const file = `freeze-${freeze.freeze}.unfreeze`, requester = role.requester_counts && !local ? me : 'NAME';
+    const commands = [
+      `writ sign --unfreeze ${freeze.freeze} --role ${role.name} --audience ${session.audience} \\`,
+      `  --requested-by ${requester} --reason 'TEXT' --key FILE`,
+      ...role.quorum > 1 ? [`writ cosign ${file} --key FILE`] : [],
+      `writ unfreeze ${file}`,
+    ];
+    return element('section', { key: 'terminal' },
+      element('p', {}, `${why} Sign in the terminal:`),
+      element('p', { class: 'after' }, element('code', { class: 'command' }, commands.join('\n'))),
+      role.quorum > 1 && element('p', { class: 'after' }, `${role.quorum} people must sign: all but the first use writ cosign.`),
+      !role.requester_counts && element('p', { class: 'after' }, 'NAME is the person who asks for this. Their signature doesn’t count.'));
   }
 
   async function end(number, role, keys, form) {
@@ -110,10 +138,13 @@ export async function show(place, _params, context) {
     } catch (problem) {
       state.said = textOf(problem);
     }
+    await look().catch(() => {}); // after a refusal or a lost answer, too. If it fails, the view tries again.
     state.busy = false;
     if (!context.signal.aborted) draw();
   }
 }
+
+const endText = freezes => freezes > 2 ? `End all ${freezes} freezes` : freezes === 2 ? 'End both freezes' : 'End the freeze';
 
 const instant = seconds => new Date(seconds * 1000).toISOString().replace('.000Z', 'Z');
 

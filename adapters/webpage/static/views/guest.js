@@ -2,15 +2,17 @@
 
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
-import { isMoving, keeper, requester, stayNote } from '../stay.js';
+import { effectOn, freezeNote, readFreeze } from '../frozen.js';
+import { isMoving, keeper, readBin, requester, stayNote } from '../stay.js';
 import { dayText, time, withReadersTimes } from '../time.js';
 import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
 
-export async function show(place, [number, order], context) {
+export async function show(place, [number, id], context) {
   const { get, session } = context, vmid = Number(number);
+  const order = id?.replace(/^([0-9a-f]{8})[0-9a-f]+$/, '$1'); // stories have short ids
   const me = session.person ?? session.name;
   const keep = keeper(context, draw, look), again = requester(context, draw);
-  let guest, story, others, requests, stay, plan, record;
+  let guest, story, others, requests, stay, plan, record, freeze;
 
   await context.follow(look);
   askHost();
@@ -23,12 +25,13 @@ export async function show(place, [number, order], context) {
   }
 
   async function look() {
-    const [now, stories, { requests: open }, { guests }] = await Promise.all([
+    const [now, stories, { requests: open }, { guests }, frozen] = await Promise.all([
       describe(get, vmid),
       // People must be able to keep the guest while the service rebuilds its stories.
       get(`/v1/stories?guest=${vmid}&limit=200`).catch(() => ({ guests: [], partial: true })),
-      get('/v1/requests?state=open&limit=200'), get('/v1/bin'),
+      get('/v1/requests?state=open&limit=200'), readBin(context), readFreeze(context),
     ]);
+    freeze = frozen;
     const all = stories.guests, newest = all.at(-1);
     const present = !now || (newest && isSame(newest, now)) ? newest : undefined;
     const asked = all.find(s => s.orders.includes(order) || s.entries[0].at === order);
@@ -52,6 +55,7 @@ export async function show(place, [number, order], context) {
         keep.said(),
         again.said(),
         stay && stayNote(stay, keep.button(stay), again.button(stay)),
+        stay && freezeNote(freeze, stay.hurry || stay.at_once ? 'The freeze doesn’t stop “Destroy now”.' : effectOn([{ set_aside: true }])),
         requests.map(r => note(r, me)),
         guest?.traffic?.length > 1 && traffic(guest),
         element('section', { key: 'history' }, element('h2', {}, 'History'),
@@ -66,7 +70,7 @@ export async function show(place, [number, order], context) {
         others.length > 0 && element('section', { key: 'others' }, element('h2', {}, 'Other guests with this number'),
           others.map(s => element('p', {},
             element('a', { href: `#/guest/${vmid}/${s.orders[0] ?? s.entries[0].at}` }, s.name || `Guest ${vmid}`),
-            s.gone_at && `, gone by ${dayText(new Date(s.gone_at))}`)))),
+            s.gone_at && [', gone by ', time(s.gone_at, 'within')])))),
       guest && element('aside', {},
         element('section', {}, element('h2', {}, 'Now'),
           factList([...guestFacts(guest), ['Backup', plan && backupFact(plan)], ['Snapshots', plan && snapshotsText(plan)]]),
@@ -96,7 +100,7 @@ function snapshotsText({ takes_away: all }) {
 
 const note = (r, me) => element('section', { class: r.may_sign.includes(me) ? 'note yours' : 'note quiet', key: r.nonce },
   icon('sign'), element('div', {},
-    element('h2', {}, `${askerText(r)} asked: ${orderText(r)}`),
+    element('h2', {}, `${askerText(r)} asked: ${orderText(r)}${r.at_once ? ' now' : r.set_aside ? ' on its day' : ''}`),
     element('p', {},
       r.may_sign.includes(me)
         ? r.needed - r.approvals.length === 1 ? 'Your signature is the last one needed. ' : 'It needs your signature. '

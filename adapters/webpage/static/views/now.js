@@ -4,10 +4,11 @@ import { needsPeople } from '../advice.js';
 import { textOf } from '../api.js';
 import { element, icon, renew } from '../element.js';
 import { factList, sized, stateText } from '../facts.js';
+import { freezer } from '../frozen.js';
 import { pause } from '../live.js';
 import { passkeysOf } from '../order/signing.js';
-import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, unknownRow } from '../rows.js';
-import { keeper, missingText } from '../stay.js';
+import { attentionRow, endedRow, moreButton, outsideRow, requestRows, runningRow, section, unknownRow } from '../rows.js';
+import { hurryText, keeper, missingText, readBin } from '../stay.js';
 import { byDay } from '../time.js';
 import { countText, fullStop, guestState, holdText, lacksApproval, named, questionText, runsAt, targetText } from '../words.js';
 
@@ -19,8 +20,9 @@ export async function show(place, _params, context) {
   const { session } = context;
   const me = session.person ?? session.name;
   const may = Object.fromEntries(session.scopes.map(s => [s, true]));
-  const keep = keeper(context, draw, look);
-  let asked, recovery, ended, policy, bin, attention, looks = 0, headline, pages = 1;
+  const keep = keeper(context, draw, look), stop = freezer(context, draw, look);
+  let asked, recovery, ended, policy, bin, attention, looks = 0, headline;
+  let pages = history.state?.pages ?? 1; // readers who come back see as much as before
 
   await context.follow(look);
 
@@ -35,7 +37,7 @@ export async function show(place, _params, context) {
       may.read ? context.get('/v1/recovery') : none,
       may.read ? context.get(`/v1/ops?state=succeeded,failed,voided&keeps_once=true&limit=${lately}`) : none,
       may.read || may.submit ? context.get('/v1/policy') : undefined,
-      session.recycle_bin ? context.get('/v1/bin') : { guests: [] },
+      session.recycle_bin ? readBin(context) : { guests: [] },
     ]);
     // A host that doesn't answer delays that list and nothing else.
     if (!attention) await Promise.race([checked, pause(briefly, context.signal)]);
@@ -57,8 +59,9 @@ export async function show(place, _params, context) {
     const blocked = entries.some(e => e.level === 'stopped'), problems = entries.filter(e => e.level === 'problem').length;
     const outside = recovery.destroyed_outside ?? [];
     const listed = entries.filter(e => e.kind !== 'bypassed' || outside.length === 0); // bypasses have their own section
+    const known = session.by !== 'local', frozen = entries.some(e => e.kind === 'frozen');
     const news = newsOf({
-      yours: rows.yours.length, unsettled, others: rows.others.length, running: running.length, known: session.by !== 'local',
+      yours: rows.yours.length, unsettled, others: known ? others.length : rows.others.length, running: running.length, known,
       partly: Boolean(next),
       blocked, problems, checking: !attention,
     });
@@ -70,9 +73,12 @@ export async function show(place, _params, context) {
     renew(place,
       element('header', { class: 'head with wide' },
         element('div', {}, element('h1', {}, headline), element('p', { class: 'lead' }, named(news.more, unsettled[0]))),
-        may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'),
-          element('span', {}, 'Request an operation'))),
+        element('div', { class: 'starts' },
+          may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'),
+            element('span', {}, 'Request an operation')),
+          stop.button(frozen))),
       element('div', { class: 'column' },
+        stop.said(frozen),
         section(blocked && headline !== standstill ? standstill : 'Needs attention', listed.slice(0, lately).map(attentionRow),
           listed.length > lately && element('details', { key: 'rest' }, element('summary', {}, `Show ${listed.length - lately} more`),
             element('ul', { class: 'list' }, listed.slice(lately).map(attentionRow)))),
@@ -83,8 +89,10 @@ export async function show(place, _params, context) {
         section('Needs your approval', rows.yours),
         section('Running', running.map(runningRow)),
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
-        next && element('p', { key: 'next' },
-          element('button', { type: 'button', onclick: () => { pages++; look(); } }, 'Show more requests')),
+        next && moreButton('Show more requests', () => {
+          history.replaceState({ ...history.state, pages: ++pages }, '');
+          return look();
+        }),
         byDay(newestEndFirst(ended.ops), endOf)
           .map(([day, ops], i, all) => section(day === 'Today' ? 'Earlier today' : day, ops.map(endedRow),
             i === all.length - 1 && element('p', { class: 'more' }, element('a', { href: '#/ops' }, 'All activity'))))),
@@ -101,17 +109,20 @@ export async function show(place, _params, context) {
   }
 }
 
-const hasDay = g => ['entering', 'waiting', 'due'].includes(guestState(g)) && !holdText(g);
+const hasDay = g => ['entering', 'waiting', 'due'].includes(guestState(g)) && !holdText(g) && !g.hurry;
 
 // recycled lists the guests that are destroyed next.
 const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h2', {}, 'Recycle bin'),
+  guests.filter(g => g.hurry).slice(0, 5).map(g => element('p', { key: g.nonce },
+    element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('harm', 'At once, if approved'),
+    element('br'), element('small', {}, hurryText(g.hurry)))),
   factList(byDay(guests.filter(hasDay).slice(0, 5), runsAt)
     .map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
       element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)),
       g.size > 0 && `, ${sized(g.size)}`,
       lacksApproval(g) && [element('br'), stateText('look', missingText(g))],
       guestState(g) === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why, g.name))]))])),
-  guests.filter(g => guestState(g) === 'stranded' || holdText(g)).slice(0, 5).map(g => element('p', { key: g.nonce },
+  guests.filter(g => !g.hurry && (guestState(g) === 'stranded' || holdText(g))).slice(0, 5).map(g => element('p', { key: g.nonce },
     element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', holdText(g) || 'Stranded'),
     holdText(g) && g.why && [element('br'), element('small', {}, fullStop(g.why, g.name))])),
   element('p', { class: 'more' },

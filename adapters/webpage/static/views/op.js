@@ -34,10 +34,9 @@ export async function show(place, [nonce], context) {
 
   async function look() {
     const op = await get(`/v1/ops/${encodeURIComponent(nonce)}`).catch(problem => {
-      if (problem.status === 404 && request) context.go(`#/request/${nonce}`); // it still needs approvals
+      if (problem.status === 404 && request) context.replace(`#/request/${nonce}`); // it still needs approvals
       throw problem;
     });
-    nonce = op.nonce ?? nonce; // a guest's story only has its first digits
     const waiting = over.includes(op.state) && !op.corrupt ? undefined : (await get('/v1/recovery')).ops.find(o => o.nonce === nonce);
     redraw = () => draw(op, waiting);
     redraw();

@@ -10,14 +10,14 @@ import { spanText, time } from '../time.js';
 const hour = 3_600_000;
 
 export async function show(place, _params, context) {
-  let report, failure, running = false, state;
+  let report, failure, running = false, state, downloading = '';
   const scope = { first: '', last: '', vmid: '' };
   context.title('The record');
   await context.follow(async () => {
     const [ledger, recorded, figures] = await Promise.all([
-      readLedger(context.get), context.get('/v1/audit/alarms'), getText('/metrics', { signal: context.signal }),
+      readLedger(context.get), context.get('/v1/audit/alarms'), getText('/metrics', { signal: context.signal }).catch(() => undefined),
     ]);
-    state = { ledger, recorded, notices: noticesOf(figures) };
+    state = { ledger, recorded, notices: figures === undefined ? undefined : noticesOf(figures) };
     draw();
     return isMoving(ledger);
   });
@@ -49,7 +49,8 @@ export async function show(place, _params, context) {
             field('first', 'First day (UTC)', { type: 'date', max: scope.last || '9998-12-31' }),
             field('last', 'Last day (UTC)', { type: 'date', max: '9998-12-31' }),
             field('vmid', 'Number of one guest', { type: 'number', min: 100, max: 999999999 }),
-            element('p', {}, element('button', {}, 'Download the report'))))),
+            element('p', {}, element('button', {}, 'Download the report')),
+            element('p', { role: 'status', key: 'download', hidden: !downloading }, downloading)))),
       element('aside', {},
         element('section', {}, element('h2', {}, 'Check it yourself'),
           element('p', {}, 'This page only repeats what the service says about itself. Verify a copy on your own machine:'),
@@ -57,8 +58,8 @@ export async function show(place, _params, context) {
             element('code', { class: 'command' },
               'writ audit export --out record.jsonl\nwrit audit verify --export record.jsonl'))),
         projectionSection(state.ledger),
-        state.notices.length > 0 && element('section', {}, element('h2', {}, 'Notices'),
-          factList(state.notices.map(n => [n.recipient, noticeText(n)])))));
+        state.notices?.length !== 0 && element('section', {}, element('h2', {}, 'Notices'),
+          state.notices ? factList(state.notices.map(n => [n.recipient, noticeText(n)])) : stateText('look', 'Unknown'))));
   }
 
   function field(name, label, attributes) {
@@ -66,13 +67,19 @@ export async function show(place, _params, context) {
       element('input', { name, ...attributes, oninput: event => { scope[name] = event.target.value; draw(); } }));
   }
 
-  // The browser shows the download's progress, and continues it after the person has left this view.
-  function download(event) {
+  // The browser shows the download's progress, and continues it after the person has left this view. It doesn't tell the page about
+  // a failure, so the page first checks that the service answers.
+  async function download(event) {
     event.preventDefault();
+    downloading = await context.get('/v1/session').then(beginDownload, problem => `Nothing was downloaded. ${textOf(problem)}`);
+    if (!context.signal.aborted) draw();
+  }
+
+  function beginDownload() {
     const until = scope.last && new Date(Date.parse(scope.last) + 24 * hour).toISOString().slice(0, 10);
     const query = new URLSearchParams(Object.entries({ from: scope.first, until, vmid: scope.vmid }).filter(([, value]) => value));
     element('a', { href: `/v1/audit/period?${query}`, download: 'writ-report.zip' }).click();
-    context.say('The download has begun');
+    return 'The download has begun.';
   }
 
   async function verify() {

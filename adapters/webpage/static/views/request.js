@@ -1,7 +1,7 @@
 // A request. What people decide on fits a phone's screen, and is read from the bytes that are signed. After the
 // last signature the page follows the operation.
 
-import { insisting } from '../api.js';
+import { insisting, textOf } from '../api.js';
 import { repeatNote } from '../repeat.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
@@ -9,6 +9,8 @@ import {
   addressWarnings, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, openInHost, planWarnings,
   pruneWarnings, stateText, upText,
 } from '../facts.js';
+import { effectOn, freezeNote, readFreeze } from '../frozen.js';
+import { rotationWarning } from '../keepresult.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
 import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
@@ -16,7 +18,7 @@ import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
 import { knownObstacles, presentBackup, presentBackupWarning, presentGaps, readPlan, uncheckedWarning } from '../present.js';
-import { earlierDecisions, keeper, mayWithdraw, missingText, objections, requester, stayNote, rotationWarning } from '../stay.js';
+import { earlierDecisions, keeper, mayWithdraw, missingText, objections, readBin, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
   askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText,
@@ -32,11 +34,12 @@ export async function show(place, [nonce], context) {
   const order = await readRequest(nonce, await get(path));
   const shutdown = order.signed?.after && await readShutdown(order.signed.after).catch(lacksShutdown(order));
   if (shutdown?.order.refused) order.refused ||= shutdown.order.refused;
-  const state = { busy: '', said: '', signature: undefined };
+  const state = { busy: '', said: '', signature: undefined, refusal: '' };
+  const declining = {}; // the form stays as it is, whatever colleagues do
   const me = session.person ?? session.name;
-  const keep = keeper(context, draw, look), again = requester(context, draw), repeat = repeatNote(context, draw, look);
-  const answers = decliner(draw, decline);
-  let request, policy, next = [], before, guest, plan, stay;
+  const keep = keeper(context, draw, look), again = requester(context, draw), repeat = repeatNote(context, draw, look, declining);
+  const answers = decliner(draw, decline, declining);
+  let request, policy, next = [], before, guest, plan, stay, freeze;
 
   await context.follow(look);
   askHost();
@@ -66,14 +69,14 @@ export async function show(place, [nonce], context) {
       if (problem.status === 403) return undefined; // callers that only request need no policy
       throw problem;
     };
-    const [now, rules, open,
-      bin] = await Promise.all([
-        get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'),
-        order.signed?.set_aside && get('/v1/bin'),
-      ]);
+    const [now, rules, open, bin, frozen] = await Promise.all([
+      get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'),
+      order.signed?.set_aside && readBin(context), readFreeze(context),
+    ]);
     if (!same(fromBase64(now.document), order.payload)) order.refused = 'The service shows another request than a moment ago.';
     request = asSigned(now, order);
     policy = rules;
+    freeze = frozen;
     stay = bin?.guests.find(g => g.nonce === nonce);
     next = open.requests.filter(r => r.nonce !== nonce && !r.status?.blocked && r.may_sign.includes(me));
     draw();
@@ -100,6 +103,8 @@ export async function show(place, [nonce], context) {
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t approve this'),
             element('p', {}, `${order.refused} Tell the people who run the service.`))),
+        !open && state.refusal && element('p', { role: 'status', key: 'refusal' }, state.refusal),
+        open && freezeNote(freeze, effectOn([request])),
         repeat(request.status),
         body,
         !deciding && inBin,
@@ -129,8 +134,9 @@ export async function show(place, [nonce], context) {
   // haveApproved names the people who have approved, the reader first.
   function haveApproved() {
     if (request.standing) return `It was removed ${underOrderOf(request.standing.signed_by)}, and needs no approval.`;
-    const people = request.approvals.map(a => a.person === me ? 'you' : a.person).sort((a, b) => (b === 'you') - (a === 'you'));
-    return `${listText(people).replace('you', 'You')} ${people.length === 1 && people[0] !== 'you' ? 'has' : 'have'} approved.`;
+    const others = request.approvals.map(a => a.person).filter(person => person !== me);
+    const hasReader = others.length < request.approvals.length;
+    return `${listText(hasReader ? ['You', ...others] : others)} ${others.length === 1 && !hasReader ? 'has' : 'have'} approved.`;
   }
 
   function asked() {
@@ -177,7 +183,7 @@ export async function show(place, [nonce], context) {
     const role = policy?.roles.find(r => r.name === order.signed?.role);
     if (!mayDecline(request, role, session)) return false;
     const canKeep = stay && mayWithdraw(request, session);
-    if (!canKeep) return true;
+    if (!canKeep || declining.isOpen) return true;
     return !approved() && !stranded();
   }
 
@@ -216,7 +222,8 @@ export async function show(place, [nonce], context) {
   }
 
   async function decline(reason) {
-    await act('Declining…', async () => {
+    const isDeclined = () => ['declined', 'kept'].includes(request.status?.outcome);
+    const isAnswered = await act('Declining…', async () => {
       const insist = insisting(warning => {
         state.said = warning;
         if (!context.signal.aborted) draw();
@@ -224,29 +231,36 @@ export async function show(place, [nonce], context) {
       const declined = await insist(`${path}/withdraw`, { reason });
       request = asSigned(declined, order);
       state.said = rotationWarning([declined]);
-    }, () => ['declined', 'kept'].includes(request.status?.outcome) ? 'It is declined.' : '');
+    }, () => isDeclined() ? 'It is declined.' : '');
+    return isAnswered || isDeclined();
   }
 
   // act does one thing at a time. If the answer was lost, it looks how the request stands; `done`
-  // returns what is on record by then.
+  // returns what is on record by then. act returns whether the service has accepted the change.
   async function act(what, change, done) {
-    if (state.busy) return;
-    Object.assign(state, { busy: what, said: '' });
+    if (state.busy) return false;
+    Object.assign(state, { busy: what, said: '', refusal: '' });
     draw();
-    try {
-      await change();
-      state.signature = undefined;
-    } catch (problem) {
-      if (context.signal.aborted) return;
-      state.said = fullStop(problem.errors?.map(e => e.message).join('; ') || problem.message);
-      const lost = problem.status === 0 || problem.status === 429 || problem.status >= 500; // it may have been taken
-      if (!lost) state.signature = undefined; // rejected, or never made
-      else await look().then(() => { state.said = done() ||
-        `${state.said} It is not on record yet. Sending it again is safe.`; }, () => {});
-      if (done()) state.signature = undefined;
-    }
+
+    const problem = await change().then(() => undefined, error => error);
+    if (context.signal.aborted) return false;
+    if (problem) await explain(problem, done);
+    else state.signature = undefined;
+
     state.busy = '';
     draw();
+    return !problem;
+  }
+
+  // explain shows why a change has failed, and how the request stands now: a colleague may have ended it.
+  async function explain(problem, done) {
+    const lost = problem.status === 0 || problem.status === 429 || problem.status >= 500; // it may have been taken
+    const isCurrent = problem.status !== undefined && await look().then(() => true, () => false);
+
+    state.said = textOf(problem, request.name);
+    if (lost && isCurrent) state.said = done() || `${state.said} It is not on record yet. Sending it again is safe.`;
+    if (!lost) state.refusal = `Nothing was recorded for you. ${state.said}`;
+    if (!lost || done()) state.signature = undefined;
   }
 }
 
@@ -406,7 +420,7 @@ const nextForYou = next => next.length > 0 && element('section', { key: 'next' }
     next.slice(0, 5).map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, orderText(r))))));
 
 // opOf returns how the operation of a submitted request stands, as the list of operations has it.
-function opOf(request) {
+export function opOf(request) {
   const { answer, problem } = request.op ?? {};
   const { class: cls, target } = request, detail = (answer ?? problem)?.detail;
   const op = { class: cls, target, name: nameNow(detail) ?? request.name, detail, since: request.ended_at };

@@ -3,6 +3,7 @@
 
 import { nextStep, optionOf, whyInFlight } from '../advice.js';
 import { textOf } from '../api.js';
+import { claims, disagree, signedAnswers } from '../claims.js';
 import { element, renew } from '../element.js';
 import { inHost } from '../facts.js';
 import { base64, bytesOf, fromBase64, hex, sha256 } from '../order/bytes.js';
@@ -12,16 +13,9 @@ import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { claimWords } from '../order/words.js';
 import { pause } from '../live.js';
+import { reasonField } from '../reason.js';
 import { time, instantText } from '../time.js';
 import { fullStop, listText, named, orderText, plain, questionText, targetText } from '../words.js';
-
-// What people can say, with the short form for the button.
-const claims = {
-  none: ['failed', 'Nothing was changed, and the operation can do nothing more', 'nothing was changed'],
-  done: ['succeeded', 'It was done completely', 'it was done'],
-  partial: ['failed', 'It was done in part', 'it was done in part'],
-  unknown: ['failed', 'No one can tell any more what was done', 'no one can tell'],
-};
 
 const validFor = 3600; // seconds
 
@@ -29,25 +23,35 @@ export async function show(place, [nonce, handedOn], context) {
   const { get, post, session } = context;
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
-  const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, gone: false };
+  const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, hasSigned: false };
+  const typed = {}; // the reader's own input. Nothing else ever writes to it.
   if (handedOn) state.draft = await draftOf(envelopeOf(handedOn), nonce);
-  let item, policy, roles;
+  let item, answers, policy, roles, order;
 
-  await context.follow(async () => {
+  await context.follow(look);
+
+  async function look() {
+    const isFirst = !answers;
     const [recovery, rules] = await Promise.all([get('/v1/recovery'), get('/v1/policy')]);
-    item = recovery.ops.find(o => o.nonce === nonce);
-    policy = rules;
+    const queued = recovery.ops.find(o => o.nonce === nonce);
+    if (!queued) order = await get(`/v1/orders/${nonce}`).catch(ignoreNotFound);
+    [item, answers, policy] = [queued, signedAnswers(queued), rules];
     roles = policy.roles.filter(r => r.resolves);
-    if (!state.busy && !handedOn && !state.own) {
-      // Add new signatures to what the reader sees. Don't replace it with another resolution: they may be about to sign.
-      const open = (item?.resolutions ?? []).map(r => JSON.parse(atob(r.envelope)));
-      const signed = state.draft ? open.find(e => e.payload === state.draft.envelope.payload) : open[0];
-      state.gone = Boolean(state.draft) && !signed;
-      if (signed) state.draft = await draftOf(signed, nonce);
-    }
+
+    // Add new signatures to what the reader sees. Don't replace it with another resolution, nor the form: they may be about to sign.
+    const shown = state.draft, stored = shown ? storedOf(shown) : isFirst && answers.length === 1 && answers[0];
+    const now = stored && !handedOn && await draftOf(stored.envelope, nonce);
+    if (now && state.draft === shown) Object.assign(state, { draft: now, own: false });
+
+    if (answers.some(a => a.signed_by.includes(me))) state.hasSigned = true;
     draw();
     return item !== undefined; // recovery keeps looking
-  });
+  }
+
+  // storedOf returns the service's view of a resolution, once a signature for it is on record.
+  function storedOf(draft) {
+    return answers.find(a => a.envelope.payload === draft.envelope.payload);
+  }
 
   // advice shows the next step, and where to look in Proxmox VE.
   function advice() {
@@ -67,10 +71,7 @@ export async function show(place, [nonce, handedOn], context) {
   function draw() {
     if (state.settled || !item) {
       context.title('Settled');
-      renew(place, element('div', { class: 'column' }, element('header', { class: 'head' },
-        element('h1', {}, state.settled ? 'It is settled' : 'There is nothing to settle'),
-        element('p', { class: 'lead' }, state.settled ? fullStop(state.settled.detail) : 'This operation has ended, or never began.')),
-      element('p', {}, element('a', { href: `#/op/${nonce}` }, 'See what became of it'))));
+      renew(place, ended());
       return;
     }
     const title = questionText(item);
@@ -79,7 +80,8 @@ export async function show(place, [nonce, handedOn], context) {
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)),
           element('p', { class: 'lead' }, whyInFlight(item))),
-        !state.draft && advice(),
+        state.draft && disagreement(),
+        !state.draft && [otherAnswers(), advice()],
         state.draft
           ? [
             frame(state.draft),
@@ -88,7 +90,7 @@ export async function show(place, [nonce, handedOn], context) {
                 isStale(state.draft) ? 'Look again' : 'I saw something else')),
           ]
           : choices(),
-        state.draft && advice(), // what people are about to sign comes first
+        state.draft && [otherAnswers(), advice()], // what people are about to sign comes first
         evidence()),
       element('aside', { class: state.draft && 'beside', key: 'aside' },
         element('section', {}, element('h2', {}, 'Waiting for this'),
@@ -96,10 +98,54 @@ export async function show(place, [nonce, handedOn], context) {
         state.draft && decide(state.draft)));
   }
 
-  // startOver shows the form again, with what was said before.
-  function startOver() {
-    Object.assign(state, { before: state.draft.said, draft: undefined, said: '', own: true });
+  // ended says who has settled the operation, if people have.
+  function ended() {
+    const settlers = order?.settled_by ?? [], isSettled = Boolean(state.settled) || settlers.length > 0;
+    const isOwn = Boolean(state.settled) || settlers.includes(me);
+    const lead = state.settled ? fullStop(state.settled.detail)
+      : isSettled ? `${listText(settlers)} settled it.` : 'This operation has ended, or never began.';
+    const signature = isOwn ? 'Your signature is on record.' : state.hasSigned && 'It has ended without the answer that you signed.';
+    return element('div', { class: 'column' },
+      element('header', { class: 'head' }, element('h1', {}, isSettled ? 'It is settled' : 'There is nothing to settle'),
+        element('p', { class: 'lead' }, lead, signature && ` ${signature}`)),
+      !isOwn && typed.reason && element('p', {}, 'You had written: ', element('q', {}, typed.reason)),
+      element('p', {}, element('a', { href: `#/op/${nonce}` }, 'See what became of it')));
+  }
+
+  // disagreement warns a signer that another answer says something else.
+  function disagreement() {
+    const others = answers.filter(a => a.effect !== state.draft.said.effect);
+    return others.length > 0 && element('p', { class: 'note look', key: 'disagreement' },
+      `People disagree. ${others.map(a => `${listText(a.signed_by)} signed “${claims[a.effect].short}”.`).join(' ')}`);
+  }
+
+  // otherAnswers lists what people have signed, besides the resolution that is shown.
+  function otherAnswers() {
+    const others = answers.filter(a => a.envelope.payload !== state.draft?.envelope.payload);
+    const entry = a => element('li', { key: a.envelope.payload },
+      element('p', {}, element('b', {}, `${listText(a.signed_by)} signed: ${claims[a.effect].text}`), element('br'), `“${a.reason}”`),
+      element('p', { class: 'more' },
+        element('button', { type: 'button', disabled: Boolean(state.busy), onclick: () => read(a) }, `Read ${a.signed_by[0]}’s answer`)));
+    return others.length > 0 && element('section', { key: 'answers' },
+      element('h2', {}, disagree(answers) ? 'The signed answers disagree' : 'Signed so far'),
+      element('ul', { class: 'plain' }, others.map(entry)));
+  }
+
+  async function read({ envelope }) {
+    Object.assign(state, { draft: await draftOf(envelope, nonce), said: '', own: false });
+    showDraft();
+  }
+
+  function showDraft() {
     draw();
+    place.querySelector('.note:has(+ .order), article.order')?.scrollIntoView(); // on a phone, the button was far below it
+  }
+
+  // startOver shows the form again, with what the reader has typed.
+  function startOver() {
+    Object.assign(state, { draft: undefined, said: '', own: true });
+    draw();
+    place.querySelector('form')?.scrollIntoView();
   }
 
   function choices() {
@@ -115,20 +161,25 @@ export async function show(place, [nonce, handedOn], context) {
     const held = roles.filter(r => r.holders.includes(me));
     const offered = held.length > 0 ? held : roles;
     const asksRequester = local || offered.some(r => !r.requester_counts);
-    const option = name => element('option', { value: name }, name);
+    const optionsOf = (field, names) => names.map(name => element('option', { value: name, selected: typed[field] === name }, name));
     const passkeys = passkeysOf(policy, local ? offered.flatMap(r => r.holders) : [me]);
-    return element('form', { key: 'claim', onsubmit: event => { event.preventDefault(); claim(new FormData(event.target), offered); } },
+    const onchange = ({ target }) => {
+      typed[target.name] = target.value;
+    };
+    const onsubmit = event => {
+      event.preventDefault();
+      claim(new FormData(event.target), offered);
+    };
+    return element('form', { key: 'claim', onchange, onsubmit },
       (local || held.length > 0) && passkeys.lacks !== '' && element('p', { class: 'note look', key: 'no-passkey' }, withoutPasskey(passkeys)),
       element('fieldset', {}, element('legend', {}, 'What did you see?'),
         Object.keys(claims).map(choice)),
-      element('label', {}, 'How do you know?',
-        element('input', { name: 'why', value: state.before?.reason, required: true, maxlength: 1024, autocomplete: 'off' }),
-        element('span', { class: 'hint' }, 'One line, for the next person and for the record')),
+      reasonField(typed, { label: 'How do you know?', name: 'why', hint: 'One line, for the next person and for the record' }),
       asksRequester && element('label', {}, 'Who asked you to settle it?',
-        element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'), others.map(option),
-          !local && option(me)),
+        element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'),
+          optionsOf('asked', local ? others : [...others, me])),
         element('span', { class: 'hint' }, 'Their own signature counts only if the role says so')),
-      offered.length > 1 && element('label', {}, 'Sign as', element('select', { name: 'role' }, offered.map(r => option(r.name)))),
+      offered.length > 1 && element('label', {}, 'Sign as', element('select', { name: 'role' }, optionsOf('role', offered.map(r => r.name)))),
       element('p', {}, element('button', { class: 'first' }, 'Read what you would sign')), element('p', { role: 'status' }, state.said));
   }
 
@@ -147,9 +198,9 @@ export async function show(place, [nonce, handedOn], context) {
     return element('label', { class: 'choice', key: effect },
       element('input', {
         type: 'radio', name: 'effect', value: effect, required: true, disabled: Boolean(refusal),
-        checked: !refusal && state.before?.effect === effect,
+        checked: !refusal && typed.effect === effect,
       }),
-      element('span', {}, claims[effect][1], hint && element('span', { class: 'hint' }, hint)));
+      element('span', {}, claims[effect].text, hint && element('span', { class: 'hint' }, hint)));
   }
 
   // claim writes the resolution. What is shown and signed is then read from its bytes.
@@ -159,7 +210,7 @@ export async function show(place, [nonce, handedOn], context) {
     try {
       const payload = payloadOf({
         version: 1, nonce, audience: session.audience, attempt: item.attempt, revision: item.revision,
-        verdict: claims[effect][0], effect, role: form.get('role') ?? offered[0].name,
+        verdict: claims[effect].verdict, effect, role: form.get('role') ?? offered[0].name,
         requested_by: form.get('asked') ?? me, not_before: at(now), expires_at: at(now + validFor * 1000),
         reason: tidyReason(form.get('why')),
       });
@@ -168,8 +219,7 @@ export async function show(place, [nonce, handedOn], context) {
     } catch (err) {
       state.said = textOf(err);
     }
-    draw();
-    place.querySelector('article.order')?.scrollIntoView(); // on a phone, the form was far below it
+    showDraft();
   }
 
   function roleOf({ said }) { return policy.roles.find(r => r.name === said.role); }
@@ -181,12 +231,28 @@ export async function show(place, [nonce, handedOn], context) {
     return Math.max(0, (role?.quorum ?? 1) - counted.length);
   }
 
+  // ableOf returns the people at this page whose signature would count. The service only knows that for stored resolutions.
+  function ableOf(draft) {
+    const role = roleOf(draft), signers = signersOf(draft.envelope, policy);
+    const counts = person => !signers.includes(person) && (role.requester_counts || person !== draft.said.requested_by);
+    const able = storedOf(draft)?.may_sign ?? role?.holders.filter(counts) ?? [];
+    return local ? able : able.filter(person => person === me);
+  }
+
+  // whyUnable says why the reader's signature wouldn't count. It is empty if they have signed.
+  function whyUnable({ said, envelope }, role) {
+    if (local || signersOf(envelope, policy).includes(me)) return '';
+    if (!role?.holders.includes(me)) return `You don’t hold the role ${said.role}.`;
+    if (said.requested_by === me && !role.requester_counts) return 'This answer names you as having asked, so others must sign it.';
+    return 'None of your keys counts for this role.';
+  }
+
   function frame(draft) {
     const { said, digest, envelope } = draft, signers = signersOf(envelope, policy), missing = missingFor(draft);
     const { warning } = optionOf(item, said.effect);
     const field = (name, value, wide) => element('div', { class: wide && 'all' }, element('dt', {}, name), element('dd', {}, value));
     return element('article', { class: 'order', key: 'order' },
-      element('header', {}, element('small', {}, 'What you sign'), claims[said.effect][1]),
+      element('header', {}, element('small', {}, 'What you sign'), claims[said.effect].text),
       element('div', {}, element('h3', {}, 'The operation'), element('p', { class: 'ink' }, named(orderText(item), item))),
       warning && element('div', {}, element('h3', { class: 'lost' }, 'This may be wrong'), element('p', {}, `writ sees that ${warning}.`)),
       element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'),
@@ -212,23 +278,25 @@ export async function show(place, [nonce, handedOn], context) {
       element('ul', { class: 'seals', 'aria-label': 'Signatures' },
         signers.map(name => element('li', { key: name }, element('b', {}, name), element('small', {}, 'Has signed'))),
         missing > 0 &&
-          element('li', { class: 'open', key: 'open' }, element('b', {}, signers.includes(me) ? 'Another person' : 'You'),
+          element('li', { class: 'open', key: 'open' }, element('b', {}, ableOf(draft).length > 0 ? 'You' : 'Another person'),
             element('small', {}, missing === 1 ? 'The last signature it needs' : `${missing} signatures are missing`))));
   }
 
   // isStale reports whether something has happened to the operation since. The service only sends resolutions that still fit.
-  function isStale({ said }) {
-    return state.own || handedOn ? said.attempt !== item.attempt || said.revision !== item.revision : state.gone;
+  function isStale(draft) {
+    const { attempt, revision } = draft.said;
+    return state.own || handedOn ? attempt !== item.attempt || revision !== item.revision : !storedOf(draft);
   }
 
   function decide(draft) {
     const { said, envelope } = draft, role = roleOf(draft), signers = signersOf(envelope, policy), missing = missingFor(draft);
     const stale = isStale(draft), { refusal } = optionOf(item, said.effect);
-    const able = (local ? role?.holders ?? [] : [me]).filter(p => !signers.includes(p));
+    const able = ableOf(draft);
     const passkeys = passkeysOf(policy, able), { keys, lacks } = passkeys;
     const why = stale ? 'This no longer counts: the operation, the policy or a key has changed. Look again, and sign what you see.'
       : refusal ? `This answer isn’t possible: ${refusal}.`
-      : able.length === 0 ? '' : !local && !role?.holders.includes(me) ? `You don’t hold the role ${said.role}.`
+      : missing === 0 ? ''
+      : able.length === 0 ? whyUnable(draft, role)
       : lacks && withoutPasskey(passkeys, said.effect);
     const button = (text, onclick, first) =>
       element('button', { key: text, class: first && 'first', type: 'button', disabled: Boolean(state.busy), onclick }, text);
@@ -238,12 +306,14 @@ export async function show(place, [nonce, handedOn], context) {
           refusal ? 'It can’t be settled like this'
             : missing === 0 ? 'Enough people have signed'
             : signers.includes(me) ? 'You have signed'
+            : able.length === 0 ? 'It needs another person’s signature'
             : missing === 1 && signers.length > 0 ? 'The last signature is yours' : 'It needs your signature'),
         element('p', {}, 'Expires ', time(said.expires_at))),
       why && element('p', { key: 'why' }, why),
       !stale && !refusal && missing === 0 && button('Settle it now', handIn, true),
-      !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect][2]}`, () => vouch(keys), true),
-      element('small', { role: 'status', key: 'said' }, state.busy || state.said || (!why && 'Your passkey’s prompt won’t show these details.')));
+      !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect].short}`, () => vouch(keys), true),
+      element('small', { role: 'status', key: 'said' },
+        state.busy || state.said || (!why && able.length > 0 && 'Your passkey’s prompt won’t show these details.')));
   }
 
   // vouch signs, and has the service keep the signature for the next person. The last one settles it.
@@ -253,10 +323,15 @@ export async function show(place, [nonce, handedOn], context) {
       const { key, signature } = await sign(resolutions, fromBase64(draft.envelope.payload), keys, context.signal);
       const envelope = { ...draft.envelope, signatures: [...draft.envelope.signatures, { keyid: key, sig: signature }] };
       const kept = await post(`/v1/recovery/${nonce}/signatures`, { envelope: base64(bytesOf(canonical(envelope))) });
-      Object.assign(state, { draft: await draftOf(JSON.parse(atob(kept.envelope)), nonce), own: false });
-      state.said = kept.missing ? `Your signature is on record. ${listText(kept.may_sign, 'or')} can sign next.` : '';
+      Object.assign(state, { draft: await draftOf(JSON.parse(atob(kept.envelope)), nonce), own: true, hasSigned: true });
+      state.said = kept.missing ? signedText(kept) : '';
     });
+    if (context.signal.aborted || !item) return;
+
+    const stored = storedOf(state.draft); // if the answer was lost, the signature may be on record anyway
+    if (state.said && stored?.signed_by.includes(me)) state.said = stored.missing ? signedText(stored) : '';
     if (!state.said && missingFor(state.draft) === 0) await handIn();
+    else draw();
   }
 
   async function handIn() {
@@ -285,10 +360,17 @@ export async function show(place, [nonce, handedOn], context) {
       if (context.signal.aborted) return;
       const lost = problem.status === 0 || problem.status >= 500;
       state.said = textOf(problem) + (lost ? ' Try again: it can’t be settled twice.' : '');
+      if (problem.status !== undefined) await look().catch(() => {}); // the view follows the record, and tries again
     }
     state.busy = '';
     draw();
   }
+}
+
+const signedText = ({ may_sign: next }) => `Your signature is on record. ${listText(next, 'or')} can sign next.`;
+
+function ignoreNotFound(problem) {
+  if (problem.status !== 404) throw problem;
 }
 
 // envelopeOf reads the resolution in a link.

@@ -7,10 +7,12 @@ import { proveWithPasskey, whyNoPasskeys } from '../passkey.js';
 
 export async function show(place, [secret, next], context) {
   // The secret stays neither in the address nor in the history.
-  history.replaceState(history.state, '', '#/');
+  const hadLink = history.state?.hasLink;
+  history.replaceState({ ...history.state, hasLink: Boolean(secret) }, '', '#/sign-in');
   context.title('Sign in');
   if (!secret) {
-    renew(place, signInText(context));
+    const dropped = 'This page has forgotten your link, but hasn’t used it. Open the link again.';
+    renew(place, signInText(context, hadLink ? dropped : undefined));
     return;
   }
   const button = element('button', { class: 'first', type: 'button', onclick: signIn }, 'Sign in');
@@ -20,6 +22,7 @@ export async function show(place, [secret, next], context) {
 
   async function signIn() {
     button.disabled = true;
+    history.replaceState({ ...history.state, hasLink: false }, '');
     try {
       await context.post('/v1/session', { secret });
     } catch (problem) {
@@ -32,6 +35,7 @@ export async function show(place, [secret, next], context) {
       }
     }
     const invited = { you: '#/you', terminal: '#/you/terminal' }; // an invitation leads to the passkeys
+    history.replaceState(history.state, '', '#/'); // Back must not return to the sign-in
     context.restart(Object.hasOwn(invited, next) ? invited[next] : wanted.take());
   }
 }
@@ -46,14 +50,29 @@ export const wanted = {
   },
 };
 
-// signInText offers both ways to sign in, and says what went wrong, if something has.
-export function signInText(context, problem) {
-  if (whyNoPasskeys()) return page('Sign in', problem ?? 'You need a link, which works once and for ten minutes.', 'Get a link');
+/**
+ * signedOutText offers the sign-in in place of a view.
+ * @param {any} context
+ * @param {{name: string}} [former] the session that this tab has shown
+ * @param {{name: string}} [present] the session that the browser has instead
+ */
+export function signedOutText(context, former, present) {
+  if (!former) return signInText(context);
+
+  const why = `${former.name} is no longer signed in here${present ? `, because ${present.name} has signed in` : ''}.`;
+  const goOn = present && element('p', { class: 'acts' },
+    element('button', { type: 'button', onclick: () => context.restart(location.hash || '#/') }, `Continue as ${present.name}`));
+  return signInText(context, `${why} Nothing was done in this tab since then.`, goOn);
+}
+
+// signInText offers both ways to sign in, and says what went wrong, if something has. `other` is a further choice.
+function signInText(context, problem, other) {
+  if (whyNoPasskeys()) return page('Sign in', problem ?? 'You need a link, which works once and for ten minutes.', 'Get a link', other);
   const said = element('p', { role: 'status', class: 'after' });
   const button = element('button', { class: 'first', type: 'button', onclick: signIn }, 'Sign in with a passkey');
   // With a key, renew doesn't reuse the elements of the link's page, which signIn wouldn't know.
   return page('Sign in', problem ?? 'Use the passkey with which you approve.', 'If you have no passkey',
-    element('div', { key: 'passkey' }, element('p', { class: 'acts' }, button), said));
+    element('div', { key: 'passkey', class: 'act' }, element('p', { class: 'acts' }, button), other, said));
 
   async function signIn() {
     button.disabled = true;
@@ -69,7 +88,8 @@ export function signInText(context, problem) {
       return;
     }
     const before = wanted.take();
-    context.restart(location.hash.length > 2 ? location.hash : before);
+    const hasView = location.hash.length > 2 && location.hash !== '#/sign-in';
+    context.restart(hasView ? location.hash : before);
   }
 }
 

@@ -3,8 +3,9 @@
 
 import { insisting, textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
-import { element, icon, renew } from '../element.js';
+import { element, icon, renew, reveal } from '../element.js';
 import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
+import { effectOn, freezeNote, readFreeze } from '../frozen.js';
 import { callEach } from '../keepmany.js';
 import { isAboutBackups } from '../phrases.js';
 import { knownObstacles, uncheckedWarning } from '../present.js';
@@ -12,10 +13,13 @@ import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
 import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
+import { outcomeRow, section } from '../rows.js';
 import { earlierDecisions, objections } from '../stay.js';
 import { dayText, time } from '../time.js';
-import { askerText, comingDay, countText, fullStop, interruptionOf, isOpen, listText, obstacleOf, targetText } from '../words.js';
-import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
+import {
+  askerText, comingDay, countText, fullStop, interruptionOf, isOpen, lacksApproval, listText, obstacleOf, targetText,
+} from '../words.js';
+import { lacksShutdown, opOf, readRequest, standing, usersWarning, warningNote } from './request.js';
 
 export async function show(place, [list], context) {
   const { get, post, session } = context;
@@ -29,34 +33,50 @@ export async function show(place, [list], context) {
   });
   const state = { busy: '', said: '', signature: undefined };
   const answers = decliner(draw, declineAll);
+  let freeze;
   await context.follow(look);
 
-  // look reads the state of the requests again, but not their orders.
   async function look() {
-    const { requests } = await get('/v1/requests?state=open&limit=200');
-    const open = all.filter(({ request }) => isOpen(request));
-    const now = await Promise.all(open.map(({ request: { nonce } }) => requests.find(r => r.nonce === nonce) ?? get(pathOf(nonce))));
     if (state.busy) return true;
-    open.forEach((entry, i) => {
-      if (now[i].document_sha256 !== entry.order.sha256) entry.order.refused ||= 'The service shows another request than a moment ago.';
-      entry.request = { ...entry.request, ...now[i] };
-    });
-    draw();
-    return false;
+    await readAgain();
+    if (!state.busy) draw();
+    return all.some(({ request }) => request.status?.phase === 'running');
+  }
+
+  // readAgain reads the state of the requests that haven't ended, but not their orders.
+  async function readAgain() {
+    const [{ requests }, frozen] = await Promise.all([get('/v1/requests?state=open&limit=200'), readFreeze(context)]);
+    freeze = frozen;
+    await callEach(all.filter(({ request }) => request.status?.phase !== 'ended'), entry =>
+      update(entry, requests.find(r => r.nonce === entry.request.nonce)));
+  }
+
+  // update takes a request's state from a list, or else reads it. If that fails, the next look tries again.
+  async function update(entry, listed) {
+    const before = entry.request;
+    const now = listed ?? await get(pathOf(before.nonce)).catch(() => undefined);
+    if (!now || entry.request !== before) return; // the answer to the reader's own action is newer
+
+    if (now.document_sha256 !== entry.order.sha256) entry.order.refused ||= 'The service shows another request than a moment ago.';
+    entry.request = { ...before, ...now };
   }
 
   // add reads a request, and the one for the shutdown that it waits for.
   async function add(nonce) {
     if (all.some(o => o.request.nonce === nonce)) return;
     const request = await get(pathOf(nonce));
-    if (!isOpen(request)) return;
     const order = await readRequest(nonce, request);
     all.push({ request, order });
-    if (order.signed?.after) await add(order.signed.after).catch(lacksShutdown(order));
+    if (isOpen(request) && order.signed?.after) await add(order.signed.after).catch(lacksShutdown(order));
   }
 
+  // undecided returns the open requests that the reader hasn't approved. Colleagues may have, so that they only wait for their day.
   function undecided() {
     return all.filter(({ request }) => isOpen(request) && !request.approvals.some(a => a.person === me));
+  }
+
+  function unapproved() {
+    return undecided().filter(({ request }) => lacksApproval(request));
   }
 
   // declineAll goes on after a failure: a request that has begun to run must not keep the others open.
@@ -72,20 +92,22 @@ export async function show(place, [list], context) {
       Object.assign(state, { busy: `Declining: ${++sent} of ${open.length}…`, signature: undefined });
       if (!context.signal.aborted) draw();
       await insist(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; },
-        problem => failed.push(`${targetText(entry.request)}: ${textOf(problem)}`));
+        problem => failed.push(`${targetText(entry.request)}: ${textOf(problem, entry.request.name)}`));
     });
-    if (context.signal.aborted) return;
+    if (context.signal.aborted) return false;
     Object.assign(state, {
       busy: '',
       said: failed.length > 0 ? `Not declined: ${failed.join(' ')}`
         : `You declined ${countText(open.length, 'request', 'requests').toLowerCase()}.`,
     });
     draw();
+    return failed.length === 0;
   }
 
   function draw() {
-    const open = undecided();
+    const open = unapproved(), declinable = undecided(), others = all.filter(entry => !open.includes(entry));
     const title = open.length === 0 ? 'Nothing is left to approve here'
+      : open.length === 1 ? 'Approve this request?'
       : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
@@ -93,7 +115,7 @@ export async function show(place, [list], context) {
     const first = open.flatMap(({ request }) =>
       [...objections(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`));
     const oldest = open.filter(o => ['guest-destroy', 'restore-overwrite'].includes(o.request.class)).map(o => o.request.made_at).sort()[0];
-    const refused = all.find(({ order }) => order.refused);
+    const refused = all.find(({ request, order }) => isOpen(request) && order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));
     context.title(title);
@@ -104,13 +126,17 @@ export async function show(place, [list], context) {
           element('h1', {}, title),
           element('p', { class: 'lead' },
             open.length > 0
-              ? 'One signature approves exactly these, and nothing else.'
-              : [state.said && `${state.said} `, element('a', { href: '#/' }, 'Back to the start')]),
+              ? `One signature approves exactly ${others.length > 0 ? 'what is under “What you sign”' : 'these'}, and nothing else.`
+              : element('a', { href: '#/' }, 'Back to the start')),
+          declinable.length === 0 && element('p', { role: 'status', key: 'said', hidden: !state.said }, state.said),
           [...new Set(open.filter(o => o.request.by_agent).map(o => askerText(o.request)))]
             .map(agent => element('p', { key: agent }, `${agent} made requests here, and wrote their reasons.`))),
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t approve this'),
             element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
+        open.length > 0 && freezeNote(freeze, effectOn(open.map(({ request }) => request))),
+        section(open.length > 0 ? 'No longer part of this' : 'What became of each',
+          others.map(({ request }) => outcomeRow(request, opOf(request), me))),
         first.length > 0 && element('section', { class: 'note look', key: 'first' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Read this first'), first.map(text => element('p', { key: text }, text)))),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
@@ -126,7 +152,8 @@ export async function show(place, [list], context) {
           element('div', {}, element('h2', {}, 'Backup jobs delete older backups'), pruned.map(text => element('p', { key: text }, text)))),
         lost && element('section', { class: 'note harm', key: 'lost' }, icon('bin'), element('div', {}, element('h2', {}, lost))),
         open.map(frameOf)),
-      element('aside', { class: open.length > 0 && 'beside', key: 'aside' }, open.length > 0 && decide(open, refused)));
+      element('aside', { class: declinable.length > 0 && 'beside', key: 'aside' },
+        declinable.length > 0 && decide(open, declinable, refused)));
   }
 
   function frameOf({ request, order }) {
@@ -143,9 +170,10 @@ export async function show(place, [list], context) {
       ]));
   }
 
-  function decide(open, refused) {
+  function decide(open, declinable, refused) {
     const each = open.map(({ request, order }) => standing(request, order, policy, session));
-    const stops = refused ? { why: 'These can’t be approved.' } : each.find(s => s.why);
+    const stops = refused ? { why: 'These can’t be approved.' }
+      : open.length === 0 ? { why: 'No approval is missing, but you can still decline.' } : each.find(s => s.why);
     // A passkey must count for all of them.
     const passkeys = stops ? []
       : each[0].passkeys.filter(k => each.every(s => s.passkeys.some(other => other.fingerprint === k.fingerprint)));
@@ -157,14 +185,14 @@ export async function show(place, [list], context) {
         disabled: Boolean(state.busy),
         onclick: () => approve(open, passkeys),
       },
-        state.busy || (state.signature ? 'Send the approval again' : `Approve all ${open.length}`));
-    const declines = open.every(({ request, order }) =>
+        state.busy || (state.signature ? 'Send the approval again' : open.length === 1 ? 'Approve it' : `Approve all ${open.length}`));
+    const declines = declinable.every(({ request, order }) =>
       mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session));
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {}, element('h2', {}, stops ? 'Approval' : 'They need your approval'),
-        element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),
+        element('p', {}, 'Expires ', time(declinable.map(o => o.request.expires_at).sort()[0]))),
       stops && element('p', { key: 'why' }, stops.why),
-      declines ? answers(yes, { label: `Decline all ${open.length}`, busy: state.busy }) : yes,
+      declines ? answers(yes, { label: declinable.length === 1 ? 'Decline' : `Decline all ${declinable.length}`, busy: state.busy }) : yes,
       element('small', { role: 'status', key: 'said' }, state.said || (!stops && 'Your passkey’s prompt won’t show these details.')));
   }
 
@@ -172,6 +200,7 @@ export async function show(place, [list], context) {
     if (state.busy) return;
     Object.assign(state, { busy: 'Waiting for your passkey…', said: '' });
     draw();
+    let sending; // the request that gets the signature
     try {
       if (!state.signature) {
         const payload = await batchOf(open.map(({ order }) => order.payload));
@@ -183,7 +212,8 @@ export async function show(place, [list], context) {
       for (const [i, entry] of [...new Set([...first, ...open])].entries()) {
         state.busy = `Sending your approval: ${i + 1} of ${open.length}…`;
         draw();
-        entry.request = await post(`${pathOf(entry.request.nonce)}/signatures`, state.signature);
+        sending = entry.request;
+        entry.request = await post(`${pathOf(sending.nonce)}/signatures`, state.signature);
       }
       state.said = 'Your approval is on record.';
       state.signature = undefined;
@@ -191,14 +221,16 @@ export async function show(place, [list], context) {
       if (context.signal.aborted) return;
       const rejected = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
       if (rejected) state.signature = undefined;
-      state.said = `${fullStop(problem.message)}${state.signature ? ' Sending it again is safe.' : ''}`;
-      if (rejected) { // one may have ended
-        for (const entry of open) entry.request = await get(pathOf(entry.request.nonce)).catch(() => entry.request);
+      state.said = textOf(problem, sending?.name) + (state.signature ? ' Sending it again is safe.' : '');
+      if (sending) {
+        state.said = `Your approval stopped at ${targetText(sending)}. ${state.said}`;
+        await callEach(open, entry => update(entry)); // one may have ended, or have the approval after all
       }
       if (context.signal.aborted) return;
     }
     state.busy = '';
     draw();
+    if (sending) reveal(place.querySelector('.list > li'));
   }
 }
 

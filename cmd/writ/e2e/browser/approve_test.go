@@ -183,12 +183,12 @@ func (w *four) oneOfSeveralIsWithdrawn(t *testing.T) {
 	w.bob.sees("Approve four requests together?")
 	withdraw(asked[0])
 	w.bob.sees("Approve three requests together?")
-	w.bob.seesNo("batch-0")
+	w.bob.sees("Destroy batch-0: the request was declined")
 	w.bob.meets(`return path.startsWith('/v1/requests?') ? new Promise(() => {}) : real(path, options)`)
 	withdraw(asked[1])
 	w.bob.clicks("Approve all 3")
 	w.bob.sees("Approve two requests together?", "has ended: still needed")
-	w.bob.seesNo("batch-1")
+	w.bob.sees("Destroy batch-1: the request was declined")
 	w.bob.clicks("Approve all 2")
 	w.bob.sees("Nothing is left to approve here", "Your approval is on record")
 	for i, n := range asked {
@@ -224,7 +224,7 @@ func (w *four) shutDownFirst(t *testing.T) {
 	for _, page := range []string{address, strings.Replace(address, "request", "together", 1)} {
 		w.bob.goes(page)
 		w.bob.sees("Destroy virtual machine 160", "The guest’s shutdown isn’t requested yet.")
-		w.bob.seesNo("Approve it with", "Approve all")
+		w.bob.seesNo("Approve it", "Approve all")
 	}
 	w.bob.meetsNothing()
 

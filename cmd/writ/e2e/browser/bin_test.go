@@ -239,7 +239,7 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	alice.looks("refused")
 
 	s.enforce(policy + get[string](alice, `document.querySelector('pre').textContent`) + "\n")
-	alice.destroysNow("the pool is full")
+	action{opens: "Destroy now", sends: "Make the request"}.do(alice) // the refusal hasn't discarded the reason
 	alice.sees("Destroy old-shop?")
 	bob.open("/" + get[string](alice, `location.hash`))
 	bob.sees("At once, no recycle bin", "the pool is full", "old-shop is in the recycle bin")

@@ -20,9 +20,25 @@ import (
 
 // A keptDemo is what writ demo --keep says at its end.
 type keptDemo struct {
-	Type, URL, Page, Gateway, Config string
-	TokenFile                        string `json:"token_file"`
-	Links                            map[string]string
+	Type, URL, Page, Gateway, Config, Folder string
+	TokenFile                                string `json:"token_file"`
+	Links                                    map[string]string
+
+	program string
+}
+
+// run runs a command in the demo's folder, as its last lines suggest.
+func (d keptDemo) run(t *testing.T, line string) string {
+	t.Helper()
+	command := exec.Command(d.program, strings.Fields(line)...)
+	command.Dir = d.Folder
+	command.Env = append(os.Environ(), "WRIT_URL="+d.URL, "WRIT_TOKEN_FILE="+d.TokenFile)
+
+	said, err := command.CombinedOutput()
+	if err != nil {
+		t.Fatalf("writ %s: %v\n%s", line, err, said)
+	}
+	return string(said)
 }
 
 // startDemo builds the program, because one scene kills a process of it.
@@ -39,6 +55,7 @@ func startDemo(t *testing.T) (kept keptDemo) {
 	for objects := json.NewDecoder(said); kept.Type != "keeping"; {
 		sitetest.NoError(t, objects.Decode(&kept))
 	}
+	kept.program = program
 	return kept
 }
 
@@ -106,4 +123,58 @@ func TestDemoVisitorRemovesApprovesAndKeeps(t *testing.T) {
 	get[bool](bob, `(document.querySelector('[aria-label^="Keep it"][aria-label*="wiki"]').click(), true)`)
 	bob.sees("wiki was kept")
 	alice.until("wiki has left the recycle bin", `() => !`+inBin)
+
+	kept.isSafeToExplore(t, alice, bob)
+}
+
+// isSafeToExplore goes on from where the demo's steps end. alice is at the stand-in, and bob has a passkey.
+func (d keptDemo) isSafeToExplore(t *testing.T, alice, bob *person) {
+	bob.goes("#/guest/202")
+	bob.until("has a link to the gateway", `() => document.querySelector('a[target=_blank]')?.href.startsWith(`+quoted(d.Gateway+"/")+`)`)
+
+	d.run(t, "freeze --reason INC-9")
+	d.run(t, "freeze --reason INC-10")
+	alice.holdsSmallPhone()
+	alice.meets(`if (!window.hasFailed) throw window.hasFailed = new TypeError('no network'); return real(path, options)`)
+	alice.until("has lost a poll", `() => Boolean(window.hasFailed)`)
+	alice.scrollsTo(`[aria-label="Stop old-shop"]`)
+	alice.taps("Stop old-shop")
+	alice.sees("TASK OK")
+	alice.scrollsTo(`[aria-label="Remove old-shop"]`)
+	alice.taps("Remove old-shop")
+	alice.until("sees a link in the task's log", `() => document.querySelector('[role=log] a')?.getBoundingClientRect().bottom < innerHeight`)
+	alice.keepsPhonePicture("stand-in")
+	alice.seesNo("keeps trying")
+	if width := get[int](alice, `document.documentElement.scrollWidth`); width > 390 {
+		t.Errorf("the stand-in is %d px wide", width)
+	}
+
+	bob.goes(bob.asksWhy(202, "it has moved"))
+	bob.sees("has frozen writ")
+	alice.sees("a freeze is in force")
+
+	if said := d.run(t, "standing ls"); !strings.Contains(said, "Freeze 1 is also in force") || strings.Contains(said, "Past freezes") {
+		t.Errorf("the first freeze isn't listed as in force:\n%s", said)
+	}
+	audience := get[string](bob, `fetch('/v1/session').then(a => a.json()).then(session => session.audience)`)
+	said := d.run(t, "sign --unfreeze 2 --role resolver --audience "+audience+" --requested-by bob --reason over --key bob.key --yes")
+	if !strings.Contains(said, "INC-9") || !strings.Contains(said, "INC-10") {
+		t.Errorf("the signer doesn't read both reasons:\n%s", said)
+	}
+	d.run(t, "unfreeze freeze-2.unfreeze")
+
+	bob.goes("#/bin")
+	bob.scrollsTo(`[aria-label="Destroy now: wiki"]`)
+	bob.taps("Destroy now: wiki")
+	action{field: "Reason", sends: "Make the request"}.do(bob)
+	bob.sees("Destroy wiki?")
+	id := strings.TrimPrefix(get[string](bob, `location.hash`), "#/request/")
+	d.run(t, "approve "+id+" --key alice.key --yes")
+	d.run(t, "approve "+id+" --key carol.key --yes")
+	alice.sees("wiki is gone")
+	alice.seesNo("is back")
+
+	if said := d.run(t, "invite dave --config writ.yaml --destroy-now no"); !strings.Contains(said, "/#/sign-in/") {
+		t.Errorf("dave gets no link:\n%s", said)
+	}
 }

@@ -76,6 +76,10 @@ func TestPeopleAndTheirDevices(t *testing.T) {
 			alice.sees("The freeze has ended")
 			bob.sees("Nothing is frozen")
 		}
+
+		s.enforce(people(hers, his) + teamRoles + "  pair: {holders: [alice, bob], quorum: 2, max_lifetime: 1h, unfreeze: true}\n")
+		bob.freezesElsewhere("INC-9")
+		bob.sees("writ sign --unfreeze 3 --role pair", "--requested-by NAME --reason", "writ cosign freeze-3.unfreeze")
 	})
 
 	s.part("Destroy now needs an approver", func(*testing.T) {

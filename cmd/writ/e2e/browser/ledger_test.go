@@ -56,6 +56,8 @@ func TestOpPageFollowsAttemptsThroughTheStateMachine(t *testing.T) {
 	alice.seesPath("succeeded", 6)
 	alice.sees("Attempt 1 took", "Attempt 2 took", "7 OpSucceeded", `"effect": "none"`) // the event stays unfolded
 	alice.looks("retried")
+	alice.goes("#/ops")
+	alice.sees("This was attempt 2. The earlier one failed.")
 }
 
 func TestRecordShowsQueueKeysRefusalsAndProjections(t *testing.T) {

@@ -22,7 +22,7 @@ var keepsLooks = flag.Bool("looks", false, "also keep pictures of the pages that
 
 var themes = []string{"light", "dark"}
 
-// looks checks what must be true of every page: it fits a screen of 320 px, its
+// looks checks what must be true of every page: it fits a screen of 320 px, no control covers another, its
 // texts can be read in both themes, and the keyboard reaches everything.
 func (p *person) looks(name string) {
 	p.t.Helper()
@@ -32,6 +32,7 @@ func (p *person) looks(name string) {
 			name, wide, get[string](p,
 				`[...document.querySelectorAll('body *')].findLast(e => e.getBoundingClientRect().right > 321)?.outerHTML.slice(0, 200)`))
 	}
+	p.canTapEverything(name)
 	_, err := chromedp.Call(p.ctx, emulation.ClearDeviceMetricsOverride, cdp.Empty{})
 	p.must(err)
 	for _, theme := range themes {
@@ -70,6 +71,19 @@ func (p *person) pictures(name string) {
 	p.prefers("light")
 	_, err := chromedp.Call(p.ctx, emulation.ClearDeviceMetricsOverride, cdp.Empty{})
 	p.must(err)
+}
+
+// keepsPhonePicture keeps what is on the screen, if the flag -looks asks for pictures.
+func (p *person) keepsPhonePicture(name string) {
+	p.t.Helper()
+	if !*keepsLooks {
+		return
+	}
+
+	png, err := chromedp.Call(p.ctx, page.CaptureScreenshot, page.CaptureScreenshotParams{})
+	p.must(err)
+	p.must(os.MkdirAll(picturesKept, 0o755))
+	p.must(os.WriteFile(filepath.Join(picturesKept, "screen-"+name+".png"), png.Data, 0o600))
 }
 
 func (p *person) resizes(to emulation.SetDeviceMetricsOverrideParams) {

@@ -162,7 +162,7 @@ func TestSigningOut(t *testing.T) {
 	alice.seesNo("Check the record")
 	s.usesLink(alice, "alice")
 	alice.sees("The link works once and was used already")
-	if hash := get[string](alice, `location.hash`); hash != "#/" {
+	if hash := get[string](alice, `location.hash`); hash != "#/sign-in" {
 		t.Errorf("the link's secret is still in the address: %s", hash)
 	}
 }

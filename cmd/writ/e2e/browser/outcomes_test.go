@@ -120,6 +120,7 @@ func TestAlikeRequestsShareARow(t *testing.T) {
 	}
 	dave.sees("Two things need you", "Destroy web-3", "Destroy 3 guests", "Show all 3")
 	dave.seesNo("ci-runner-1")
+	alice.sees("Four requests wait for others")
 	dave.clicks("Show all 3")
 	dave.sees("ci-runner-0", "ci-runner-1", "ci-runner-2")
 	dave.looks("group")
@@ -139,7 +140,7 @@ func TestEveryViewRecoversFromAnOutage(t *testing.T) {
 		request: "Destroy cache-2?", "#/request/" + nonce: "web-3 was destroyed",
 		"#/guest/106": "cache-2", "#/ask/qemu/106": "What this would do",
 		"#/settle/" + nonce: "There is nothing to settle", "#/you": "Your keys", "#/record": "Is the record sound?",
-		"#/bin": "The recycle bin is empty", strings.Replace(request, "request", "together", 1): "Approve one request together?",
+		"#/bin": "The recycle bin is empty", strings.Replace(request, "request", "together", 1): "Approve this request?",
 	}
 	recovers := func(address string) {
 		t.Helper()

@@ -114,6 +114,14 @@ func (s *site) writePolicy(policy string) {
 	s.must(os.WriteFile(s.Path("policy.yaml"), []byte(strings.ReplaceAll(policy, "ORIGIN", s.url)), 0o600))
 }
 
+// policy returns the text of the policy file.
+func (s *site) policy() string {
+	s.T.Helper()
+	text, err := os.ReadFile(s.Path("policy.yaml"))
+	s.must(err)
+	return string(text)
+}
+
 // enforce puts another policy in force.
 func (s *site) enforce(policy string) {
 	s.T.Helper()

@@ -71,7 +71,7 @@ func (s *site) showsUnknownWithoutHost(p *person, nonce string) {
 	p.seesNo("can’t run", "nothing runs")
 
 	p.opensViews("together/" + nonce)
-	p.sees("Backups weren’t checked again", "may run as soon as people sign", "Approve all")
+	p.sees("Backups weren’t checked again", "may run as soon as people sign", "Approve it")
 	p.seesNo("can’t run")
 }
 

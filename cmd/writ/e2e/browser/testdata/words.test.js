@@ -7,10 +7,11 @@ import { newestEndFirst, newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
+import { keptText, rotationWarning } from '../static/keepresult.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
 import { outsideText } from '../static/rows.js';
-import { burstsOf, earlierDecisions, isLeaving, keptText, missingText, objections, rotationWarning } from '../static/stay.js';
+import { burstsOf, earlierDecisions, isLeaving, missingText, objections } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
 import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, comingDay, fateText, signersText, whyText } from '../static/words.js';
@@ -267,8 +268,20 @@ test('an operation that stops its guest', () => {
 test('what went wrong', () => {
   const of = (location, message) => textOf({ message: 'malformed', errors: [{ location, message }] });
   assert.equal(of('body.intent.target.guest.vmid', 'the host has no guest 999'), 'The host has no guest 999.');
-  assert.equal(of('body.valid_for', '"x" is not a time'), 'Valid_for: "x" is not a time.');
+  assert.equal(of('body.valid_for', '"x" is not a time'), 'Expires after: "x" is not a time.');
+  assert.equal(of('body.reason', 'expected length >= 1'), 'Reason: it is empty.');
+  assert.equal(of('query.search', 'expected length <= 255'), 'Search: it may have at most 255 characters.');
+  assert.equal(of('body.document.set_aside', 'it has left the recycle bin'), 'It has left the recycle bin.');
+  assert.equal(textOf({ message: 'web-232 is running. With --shut-down, writ shuts it down first' }),
+    'web-232 is running. Or tick “Shut it down first”.');
+  assert.equal(textOf({ message: 'wiki was kept' }, 'wiki'), 'wiki was kept.');
   assert.equal(textOf({ message: 'too late' }), 'Too late.');
+});
+
+test('a changed guest is described without digests', () => {
+  const [signed, now] = ['a', 'b'].map(digit => digit.repeat(64));
+  const recorded = `expect.plan: signed for plan ${signed}, what would be taken away now is plan ${now} (a disk is gone); plan again`;
+  assert.equal(obstacleOf(recorded, vm).more, 'It is no longer what the request describes (a disk is gone). Request it again.');
 });
 
 test('counts and names', () => {

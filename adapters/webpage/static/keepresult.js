@@ -1,0 +1,160 @@
+// What the page says about keeps. It describes the guests that the service has kept, which may not be those in a stale list.
+
+import { get } from './api.js';
+import { callEach } from './keepmany.js';
+import { pause } from './live.js';
+import { fullStop, guestState, guestWhy, noReason, targetText } from './words.js';
+
+/**
+ * @typedef {{state: string, why?: string, protected_until?: string}} Wait
+ * @typedef {{class?: string, target: any, name?: string}} Named
+ * @typedef {Named & {nonce: string, wait?: Wait, status?: any, stopped_orders?: number, stopped_rotations?: any[]}} Order
+ */
+
+/**
+ * @typedef {object} Result
+ * @property {Order} g the guest in the row
+ * @property {Order} [kept] the service's answer
+ * @property {string} [failure] why there is none
+ * @property {boolean} [isUndecided] the keep may be on record in spite of the failure
+ * @property {string} [fateOfRow] set if the answer is about another stay in the recycle bin than the row's
+ */
+
+const followPause = 2_000; // ms
+
+/**
+ * keptText says what a keep has done, by the state that the service has recorded.
+ * @param {Named} g
+ * @param {Wait} wait
+ * @param {string} reason of the keep
+ */
+export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
+  if (state === 'gone') return `${nameOf(g)} can’t be kept: it was destroyed outside writ, or by another operation.`;
+  const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why, g.name ?? '');
+  const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
+  return `${nameOf(g)} ${done}. ${more}`.trim();
+}
+
+/** @param {Named} g */
+const nameOf = g => targetText({ class: g.class, target: g.target, name: g.name });
+
+/**
+ * subjectOf returns the guest that the service has kept.
+ * @param {Result} result
+ */
+const subjectOf = ({ g, kept, fateOfRow }) => fateOfRow && kept ? kept : g;
+
+/**
+ * resultText says what became of a guest. `plain` is true if that needs no more words than “kept”.
+ * @param {Result} result
+ * @returns {{text: string, plain?: boolean}}
+ */
+function resultText(result) {
+  const { kept, failure = '', fateOfRow = '' } = result, guest = subjectOf(result);
+  if (!kept) return { text: failure };
+
+  const { wait, stopped_orders: stopped = 0 } = kept;
+  if (!wait) return { text: `${fateOfRow}${nameOf(guest)} no longer waited, so it isn’t protected. Its open orders are declined.` };
+
+  const count = stopped > 1 ? ` The keep has stopped ${stopped} orders.` : '';
+  return {
+    text: fateOfRow + keptText(guest, wait, noReason) + count,
+    plain: wait.state === 'kept' && wait.why === noReason && !count && !fateOfRow,
+  };
+}
+
+/**
+ * progressText says which guests are safe, while they are losing their marks.
+ * @param {Result[]} results
+ * @param {number} done
+ * @param {number} total
+ */
+export function progressText(results, done, total) {
+  const safe = results.filter(r => r.kept?.wait), others = results.filter(r => !r.kept?.wait);
+  const who = results.length === 1 ? `${nameOf(subjectOf(results[0]))} is` : `${safe.length} of ${results.length} guests are`;
+  const count = total > 1 ? `: ${done} of ${total} are done` : '';
+  const fates = safe.map(r => r.fateOfRow ?? '').join('');
+  const removing = `writ is removing the marks of the recycle bin${count}.`;
+  return [`${fates}${who} safe.`, ...others.map(r => resultText(r).text), removing].join(' ');
+}
+
+/**
+ * summaryText says what became of all guests. It only counts those that were simply kept.
+ * @param {Result[]} results
+ */
+export function summaryText(results) {
+  const texts = results.map(resultText);
+  const plain = texts.filter(r => r.plain), notable = texts.filter(r => !r.plain);
+  const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
+  return `${[...notable, ...summary].map(r => r.text).join(' ')} ${rotationWarning(results.flatMap(r => r.kept ?? []))}`.trim();
+}
+
+/**
+ * rotationWarning names the tools that some keeps stop, and the command that lets them go on. It is empty if there are none.
+ * @param {(Order | undefined)[]} keeps
+ */
+export function rotationWarning(keeps) {
+  const stopped = keeps.flatMap(r => r?.stopped_rotations?.map(s => ({ ...s, vmid: r.target.guest.vmid })) ?? []);
+  const all = (/** @type {string} */ member, separator = ' ') => [...new Set(stopped.map(s => s[member]))].join(separator);
+  return stopped.length === 0 ? '' : `A keep also protects snapshots, so ${all('client', ' and ')} can’t delete old ones, and they pile up. ` +
+    `To let the rotation go on: writ standing renew ${all('standing_order')} --kept ${all('vmid', ',')}`;
+}
+
+/** @type {Record<string, string>} by the outcome of a row's last order */
+const fates = {
+  succeeded: 'had already been destroyed', vanished: 'had already been destroyed outside writ', kept: 'had already been kept',
+};
+
+/**
+ * addFateOfRow finds out what became of a row's guest, if the service has answered about another order. A keep only names a number.
+ * @param {Result} result
+ */
+export async function addFateOfRow(result) {
+  const { g, kept } = result;
+  if (!kept) return;
+
+  let order = { nonce: '', outcome: '', replaced_by: g.nonce };
+  while (order?.replaced_by && order.replaced_by !== kept.nonce) {
+    order = await get(`/v1/orders/${order.replaced_by}`).catch(() => undefined);
+    if (order && order.outcome in fates) break;
+  }
+  const fate = fates[order?.outcome];
+  if (!fate && order?.replaced_by === kept.nonce) return;
+
+  const { vmid } = g.target.guest;
+  result.fateOfRow = `${nameOf(g)} ${fate ?? 'is no longer listed like this: see its history'}. ` +
+    `This keep went to the guest that has the number ${vmid} now: `;
+}
+
+/** @param {Result} result */
+const isPending = ({ kept, isUndecided }) => kept ? kept.wait?.state === 'leaving' : Boolean(isUndecided);
+
+/**
+ * followResults updates the results that can still change, so that a warning ends with its cause.
+ * @param {Result[]} results
+ * @param {AbortSignal} signal
+ * @param {() => void} changed
+ */
+export async function followResults(results, signal, changed) {
+  while (results.some(isPending)) {
+    await pause(followPause, signal);
+    if (signal.aborted) return;
+    if (document.hidden) continue;
+
+    /** @type {{guests: Order[]} | undefined} */
+    const bin = await get('/v1/bin', { signal }).catch(() => undefined);
+    if (bin) await callEach(results.filter(isPending), result => update(result, bin.guests, signal));
+    if (!signal.aborted) changed();
+  }
+}
+
+/**
+ * @param {Result} result
+ * @param {Order[]} listed the recycle bin, which saves a call for each guest in it
+ * @param {AbortSignal} signal
+ */
+async function update(result, listed, signal) {
+  const { nonce } = result.kept ?? result.g;
+  const now = listed.find(g => g.nonce === nonce) ?? await get(`/v1/requests/${nonce}`, { signal }).catch(() => undefined);
+  if (['leaving', 'kept', 'gone'].includes(now && guestState(now))) result.kept = { ...result.kept ?? now, wait: now.wait };
+}
