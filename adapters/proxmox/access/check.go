@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -47,31 +49,59 @@ type MissingPrivilege struct {
 
 // MissingPrivileges asks the host which needs are unmet.
 func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingPrivilege, error) {
-	type lookup struct {
-		launch bool
-		object string
+	known, err := h.readPrivileges(ctx, list)
+	if err != nil {
+		return nil, err
 	}
 
-	known := make(map[lookup]api.Privileges)
 	var missing []MissingPrivilege
 	for _, x := range list {
-		for _, k := range []lookup{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
-			if _, asked := known[k]; asked {
-				continue
-			}
-			byPath, err := h.permissionsOf(ctx, k.launch, x.Object)
-			if err != nil {
-				return nil, err
-			}
-			known[k] = byPath[x.Object]
-		}
-
 		if problem := x.unmetBy(known[lookup{x.Launch, x.Object}]); problem.Exists() {
 			withToken := x.orToken && !x.unmetBy(known[lookup{false, x.Object}]).Exists()
 			missing = append(missing, MissingPrivilege{Need: x, Problem: problem.String(), WithToken: withToken})
 		}
 	}
 	return missing, nil
+}
+
+// A lookup asks for the privileges of the service user, or else of the API token, on an object.
+type lookup struct {
+	launch bool
+	object string
+}
+
+// lookupsAtOnce lets writ status answer in time on a busy host. A node answers with three processes.
+const lookupsAtOnce = 3
+
+// readPrivileges makes each lookup that some needs depend on once.
+func (h *Reader) readPrivileges(ctx context.Context, list []Need) (map[lookup]api.Privileges, error) {
+	var lookups []lookup
+	for _, x := range list {
+		for _, k := range []lookup{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
+			if !slices.Contains(lookups, k) {
+				lookups = append(lookups, k)
+			}
+		}
+	}
+
+	answers := make([]api.Permissions, len(lookups))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(lookupsAtOnce)
+	for i, k := range lookups {
+		reads.Go(func() (err error) {
+			answers[i], err = h.permissionsOf(ctx, k.launch, k.object)
+			return err
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+
+	known := make(map[lookup]api.Privileges)
+	for i, k := range lookups {
+		known[k] = answers[i][k.object]
+	}
+	return known, nil
 }
 
 // unmetBy returns why the given privileges don't meet the need.
