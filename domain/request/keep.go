@@ -111,21 +111,29 @@ func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest o
 		return Request{}, err
 	}
 
-	if err := d.keepGuest(ctx, epoch, g, by, reason); err != nil {
+	kept, err := d.keepGuest(ctx, epoch, g, by, reason)
+	if err != nil {
 		return Request{}, d.correctRefusal(ctx, g.Request, err)
+	}
+
+	// The VMID's next guest may have entered the recycle bin meanwhile. The answer is about the guest that was kept.
+	if kept != g.Request {
+		if h, err = d.load(ctx, kept); err != nil {
+			return Request{}, err
+		}
 	}
 	return d.showKept(ctx, h)
 }
 
-// keepGuest keeps a guest for a caller, whichever order it has by then, and ends the requests that the keep bars.
-func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) error {
+// keepGuest keeps a guest for a caller, whichever order it has by then, and ends the requests that the keep bars. It returns that order.
+func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) (op.Nonce, error) {
 	// A keep leaves a token on the host, which would halt the service of the new store.
 	if err := d.confirmOpen(ctx); err != nil {
-		return err
+		return "", err
 	}
 	g, err := d.keeper.Keep(ctx, epoch, g, by.Name, reason)
 	if err != nil {
-		return err
+		return "", err
 	}
 
 	// This only tidies up. The bar holds without it.
@@ -137,5 +145,5 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 			d.markDirty(n)
 		}
 	}
-	return nil
+	return g.Request, nil
 }

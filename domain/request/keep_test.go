@@ -362,3 +362,20 @@ func TestKeepDoesNotCallTheNextGuestDestroyed(t *testing.T) {
 		}
 	})
 }
+
+func TestKeepDescribesGuestThatEntersBinMeanwhile(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.make(agent, destroy(105))
+		w.keepGuest()
+		w.host.Make(105)
+		clocktest.Pass(time.Minute)
+
+		var next request.Request
+		w.host.Do(func(h *hosttest.Host) { h.AfterNextRead = func() { next = w.make(agent, destroy(105)) } })
+		got, err := w.desk.Keep(t.Context(), desk, op.Guest{Type: op.QEMU, VMID: 105}, "we need it")
+
+		if err != nil || next.Nonce == "" || got.Nonce != next.Nonce {
+			t.Errorf("got request %s, %v, want %s", got.Nonce, err, next.Nonce)
+		}
+	})
+}

@@ -72,7 +72,7 @@ func (d *Desk) withdrawOne(ctx context.Context, by Caller, n op.Nonce, reason st
 		return Request{}, err
 	}
 	if keeps {
-		if err := d.keepGuest(ctx, epoch, g, by, reason); err != nil {
+		if _, err := d.keepGuest(ctx, epoch, g, by, reason); err != nil {
 			return Request{}, undecidedKeep(err)
 		}
 		return d.showKept(ctx, h)
@@ -158,7 +158,7 @@ func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h His
 	// An approval may have made it the guest's order before it was void.
 	g, keeps, err := d.prepareKeep(ctx, epoch, h)
 	if keeps && err == nil {
-		err = d.keepGuest(ctx, epoch, g, by, reason)
+		_, err = d.keepGuest(ctx, epoch, g, by, reason)
 	}
 	if err != nil {
 		return Request{}, err
