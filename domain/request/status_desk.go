@@ -30,18 +30,14 @@ func (d *Desk) loader() Loader {
 
 // Status returns the status of an order that the caller may see, with or without a request.
 func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error) {
-	in, err := d.loader().Load(ctx, n)
-	if index, ok := d.cfg.Requests.(Index); ok && err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
-		in.Call, err = index.Call(ctx, n)
-	}
-	switch visible := by.ReadsAll || (in.Request.State != "" && by.owns(in.Request)); {
-	case isCorrupt(err):
+	in, err := d.loadOrder(ctx, by, n)
+	if err != nil {
 		return Status{}, err
-	case err != nil:
-		return Status{}, unavailable("the order can't be read: %v", journal.Redact(n, err))
-	case !in.Exists() || !visible:
+	}
+	if !by.mayReadOrder(&in) {
 		return Status{}, ErrNotFound
 	}
+
 	var p *gate.Policy
 	if in.Request.State == StateOpen {
 		if p, err = d.policy(ctx); err != nil && d.halt().Why == "" { // an old copy of the ledger has no policy in force
@@ -55,6 +51,24 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 		s.Advice = in.Advice
 	}
 	return s, nil
+}
+
+// loadOrder reads the streams of an order, and its call if the caller may see that.
+func (d *Desk) loadOrder(ctx context.Context, by Caller, n op.Nonce) (Streams, error) {
+	in, err := d.loader().Load(ctx, n)
+	if index, ok := d.cfg.Requests.(Index); ok && err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
+		in.Call, err = index.Call(ctx, n)
+	}
+
+	if err != nil && !isCorrupt(err) {
+		return in, unavailable("the order can't be read: %v", journal.Redact(n, err))
+	}
+	return in, err
+}
+
+// mayReadOrder reports whether an order exists, and the caller may see it.
+func (c Caller) mayReadOrder(in *Streams) bool {
+	return in.Exists() && (c.ReadsAll || (in.Request.State != "" && c.owns(in.Request)))
 }
 
 // withFindings adds what this service has found on the host. It doesn't ask the host.

@@ -106,6 +106,8 @@ type RecycledList struct {
 	Storages []StorageSpace  `json:"storages" nullable:"false" doc:"The space that these guests use on each storage, excluding guests in the state leaving."`
 	Partial  bool            `json:"partial,omitzero" doc:"The caller lacks the scope read, so the list only has the guests of its own requests."`
 
+	Coming *ComingRemovals `json:"coming,omitempty" doc:"Destroys that can still run, although their guests aren't in the recycle bin for them. Omitted if there are none, and with the filter state."`
+
 	Unreadable int `json:"unreadable,omitzero" doc:"How many guests have a corrupt record. They may be in the recycle bin, but are not listed."`
 }
 
@@ -126,6 +128,15 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 	if p != nil {
 		return nil, p
 	}
+
+	var coming []request.Coming
+	var unlisted error
+	if in.State == "" {
+		coming, unlisted = a.listComing(ctx) // first, because removals move from there into the recycle bin
+	}
+	coming = slices.DeleteFunc(coming, func(c request.Coming) bool {
+		return !matches(string(c.Nonce), c.Name, ops.TargetOf(c.Target), c.Since)
+	})
 
 	caller := requester(ctx)
 	all, unreadable, err := a.desk.UpdateAndListBin(ctx, caller)
@@ -166,6 +177,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 	}
 
 	out.Body.Storages = spacesOf(held, unmeasured)
+	out.Body.Coming = comingOf(coming, unlisted, out.Body.Guests)
 	return out, nil
 }
 

@@ -175,7 +175,9 @@ func waysToStopBatch() map[string]func(*servicetest.World) {
 			_, err := w.Service.ReloadPolicy(w.T.Context())
 			sitetest.NoError(w.T, err)
 		},
-		"keep": func(w *servicetest.World) { runNo(w, "keep", "300-359") }, // too late for some
+		// These come too late for some guests, and then fail.
+		"keep by number": func(w *servicetest.World) { runNo(w, "keep", "300-359") },
+		"keep by caller": func(w *servicetest.World) { runNo(w, "keep", "--removed-by", toolsName) },
 	}
 }
 

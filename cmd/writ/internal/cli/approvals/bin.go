@@ -82,6 +82,12 @@ func unreadableText(guests int) string {
 		"See writ audit verify"
 }
 
+func comingText(w io.Writer, coming *requests.ComingRemovals) {
+	for _, sentence := range coming.Sentences() {
+		console.Paragraph(w, console.OneLine(sentence))
+	}
+}
+
 func binText(w io.Writer, list requests.RecycledList) {
 	w = console.SafeWriter{W: w}
 	if list.Unreadable > 0 {
@@ -89,6 +95,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	} else if len(list.Guests) == 0 {
 		fmt.Fprintln(w, emptyBinText(list.Partial))
 	}
+	comingText(w, list.Coming)
 	if len(list.Guests) == 0 {
 		return
 	}
@@ -244,7 +251,7 @@ func listWaitingBriefly(ctx context.Context, c *apiclient.Client) ([]writfile.Na
 	return listWaiting(ctx, c)
 }
 
-// listWaiting returns the guests that wait or have an open request. It doesn't need the host.
+// listWaiting returns the guests that wait, have an open request, or are about to be removed. It doesn't need the host.
 func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGuest, error) {
 	list, err := c.Bin(ctx)
 	if err != nil {
@@ -275,6 +282,11 @@ func listWaiting(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGues
 	for i := range open {
 		if _, err := writfile.FindGuest(waiting, open[i].Name); errors.Is(err, writfile.ErrNoSuchGuest) {
 			add(open[i].Target, open[i].Name)
+		}
+	}
+	for _, g := range list.Coming.List() {
+		if _, err := writfile.FindGuest(waiting, g.Name); errors.Is(err, writfile.ErrNoSuchGuest) {
+			add(g.Target, g.Name)
 		}
 	}
 	return all, nil

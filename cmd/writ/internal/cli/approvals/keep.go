@@ -39,7 +39,9 @@ and so do signed writ files that were never submitted.
 A guest that was restored from a backup made in the recycle bin has the bin's marks, but writ
 doesn't know it. Remove its protection and the line in its notes in Proxmox VE.
 
-Name several guests, or select them with --removed-by and --since. All keeps are recorded first, and
+Name several guests, or select them with --removed-by and --since. --removed-by also selects that
+caller's destroys that wait for their turn or for approval, or are in flight. --since alone only adds
+those on their way into the recycle bin. All keeps are recorded first, and
 the command then waits while the service removes the marks. That goes on if you interrupt it. If one
 guest can't be kept, the others still are, and the exit code is that of the first failure.
 

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
@@ -28,6 +29,10 @@ type keepTarget struct {
 	name  string
 	err   error // why no guest was found for the name
 
+	// Only set if flags have selected the guest.
+	removedBy string
+	isComing  bool // it wasn't in the recycle bin
+
 	outcome requestOutcome // its Safe is nil until the keep was tried
 }
 
@@ -39,6 +44,12 @@ func (t *keepTarget) label() string {
 }
 
 func (t *keepTarget) isLeftToDo() bool { return t.outcome.Safe == nil }
+
+// isSpared reports whether the guest's removal was declined before it arrived, and people need to know nothing else about it.
+func (t *keepTarget) isSpared() bool {
+	r := t.outcome.Request
+	return t.isComing && t.outcome.Code == console.ExitOK && r != nil && onlyDeclined(r) && r.Status.Remedy == ""
+}
 
 // keepAll first puts every keep on record, and then waits for the marks. A failure doesn't stop it, because the other guests would be
 // destroyed.
@@ -106,6 +117,8 @@ func (t *keepTarget) keep(ctx context.Context, c *apiclient.Client, reason strin
 
 // sayWhichAreSafe tells people where they stand before the command waits for the host.
 func (a *app) sayWhichAreSafe(guests []*keepTarget) {
+	guests = selectTargets(guests, func(t *keepTarget) bool { return !t.isSpared() }) // the summary counts those
+
 	var unsafe, toDo []string
 	for _, t := range guests {
 		switch {
@@ -190,9 +203,14 @@ func (a *app) showKept(guests []*keepTarget, reason string) error {
 	var all outcomes
 	var failed []string
 	var kept []*requests.OpRequest
-	declined := 0
+	declined, spared := 0, 0
 	for _, g := range guests {
 		o := g.outcome
+		if g.isSpared() && !a.JSON {
+			spared++
+			continue
+		}
+
 		all.Warning = cmp.Or(all.Warning, o.Warning)
 		if o.Code != console.ExitOK {
 			failed = append(failed, g.label())
@@ -213,7 +231,10 @@ func (a *app) showKept(guests []*keepTarget, reason string) error {
 
 	a.printRemainder(all.remainder)
 	if !a.JSON {
-		fmt.Fprintln(a.Out, keptSummary(len(guests), declined, failed))
+		fmt.Fprintln(a.Out, keptSummary(len(guests)-spared, declined, failed)+sparedSummary(spared))
+		if len(failed) < len(guests) {
+			fmt.Fprintf(a.Out, "To see which guests the tool had stopped: writ changes --person %s --outcome done\n", removerOfAll(guests))
+		}
 		warnOfRotations(a.Out, kept...)
 	}
 	return a.showOutcomes(all)
@@ -231,4 +252,24 @@ func keptSummary(guests, declined int, failed []string) (summary string) {
 			console.Count(kept, "guest is", "guests are"))
 	}
 	return summary
+}
+
+// removerOfAll returns the caller that has removed all the guests as a word for the shell, or else a placeholder.
+func removerOfAll(guests []*keepTarget) string {
+	isOther := func(t *keepTarget) bool { return t.removedBy != guests[0].removedBy }
+	if len(guests) == 0 || guests[0].removedBy == "" || slices.ContainsFunc(guests, isOther) {
+		return "TOOL"
+	}
+	return files.ShellWord(console.OneLine(guests[0].removedBy))
+}
+
+func sparedSummary(spared int) string {
+	switch spared {
+	case 0:
+		return ""
+	case 1:
+		return "\n1 guest hadn't arrived in the recycle bin: it isn't removed, but only writ freeze protects it from the tool's next call."
+	}
+	return fmt.Sprintf("\n%d guests hadn't arrived in the recycle bin: they aren't removed, "+
+		"but only writ freeze protects them from the tool's next call.", spared)
 }

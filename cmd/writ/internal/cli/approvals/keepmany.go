@@ -21,12 +21,11 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 	if err != nil {
 		return err
 	}
-	var guests []*keepTarget
-	if len(names) > 0 {
-		guests, err = findAllWaiting(ctx, c, names)
-	} else {
-		guests, err = f.find(ctx, c, earliest, a.Err)
+	if len(names) == 0 {
+		return a.keepSelected(ctx, c, f, earliest, reason)
 	}
+
+	guests, err := findAllWaiting(ctx, c, names)
 	if err != nil {
 		return withToolWarning(warnIfUnavailable(err))
 	}

@@ -84,7 +84,7 @@ func TestKeepGoesOnAfterFailure(t *testing.T) {
 	delete(routes, "POST /v1/bin/qemu/102/keep")
 	out, code := keepWith(t, routes, "--removed-by", "terraform")
 	if code != console.ExitTryAgain || keptIn(out) != "100 104" || !strings.Contains(out, "\nqemu 102: ") ||
-		!strings.HasSuffix(out, "2 of 4 kept. To try the rest again: writ keep 101 102\n") {
+		!strings.Contains(out, "2 of 4 kept. To try the rest again: writ keep 101 102\n") {
 		t.Errorf("got %d and\n%s", code, out)
 	}
 	out, _ = keepWith(t, routes, "--removed-by", "terraform", "--json")

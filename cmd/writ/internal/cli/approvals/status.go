@@ -36,6 +36,7 @@ type status struct {
 	ToApprove []requests.OpRequest     `json:"to_approve"`
 	ForOthers int                      `json:"for_others"` // requests that only others can approve
 	Bin       []requests.RecycledGuest `json:"bin"`
+	Coming    *requests.ComingRemovals `json:"coming,omitempty"`
 
 	// Attention is the service's list. Problems has its entries as sentences, except for suggestions.
 	Attention []httpapi.AttentionEntry `json:"attention"`
@@ -134,6 +135,7 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	s.addRequests(open)
 	s.unread(listBin, "the recycle bin", listErr)
 	s.Bin = append(s.Bin, list.Guests...)
+	s.Coming = list.Coming
 	if list.Unreadable > 0 && len(list.Guests) == 0 { // the service's list says why
 		s.Unknown = append(s.Unknown, listBin)
 	}
@@ -234,6 +236,7 @@ func (s *status) text(w io.Writer) {
 
 	s.requestsText(w)
 	s.binText(w)
+	comingText(w, s.Coming)
 	if s.Page != "" {
 		fmt.Fprintf(w, "\nThe page: %s\n", s.Page)
 	}
