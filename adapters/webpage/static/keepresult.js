@@ -8,7 +8,8 @@ import { fullStop, guestState, guestWhy, noReason, targetText } from './words.js
 /**
  * @typedef {{state: string, why?: string, protected_until?: string}} Wait
  * @typedef {{class?: string, target: any, name?: string}} Named
- * @typedef {Named & {nonce: string, wait?: Wait, status?: any, stopped_orders?: number, stopped_rotations?: any[]}} Order
+ * @typedef {Named & {nonce: string, wait?: Wait, status?: any, stopped_orders?: number, stopped_rotations?: any[],
+ *   isComing?: boolean}} Order
  */
 
 /**
@@ -64,18 +65,37 @@ function resultText(result) {
 }
 
 /**
- * progressText says which guests are safe, while they are losing their marks.
+ * isSpared reports whether the guest's removal was declined before it arrived.
+ * @param {Result} result
+ */
+const isSpared = ({ g, kept }) => Boolean(g.isComing && kept && !kept.wait);
+
+/**
+ * sparedText counts those guests. It is empty if there are none.
  * @param {Result[]} results
+ */
+function sparedText(results) {
+  const spared = results.filter(isSpared).length;
+  if (spared === 0) return '';
+  return spared === 1
+    ? '1 guest hadn’t arrived in the recycle bin: it isn’t removed, but only a freeze protects it from the tool’s next call.'
+    : `${spared} guests hadn’t arrived in the recycle bin: they aren’t removed, but only a freeze protects them from the tool’s next call.`;
+}
+
+/**
+ * progressText says which guests are safe, while they are losing their marks.
+ * @param {Result[]} all
  * @param {number} done
  * @param {number} total
  */
-export function progressText(results, done, total) {
+export function progressText(all, done, total) {
+  const results = all.filter(r => !isSpared(r));
   const safe = results.filter(r => r.kept?.wait), others = results.filter(r => !r.kept?.wait);
   const who = results.length === 1 ? `${nameOf(subjectOf(results[0]))} is` : `${safe.length} of ${results.length} guests are`;
   const count = total > 1 ? `: ${done} of ${total} are done` : '';
   const fates = safe.map(r => r.fateOfRow ?? '').join('');
   const removing = `writ is removing the marks of the recycle bin${count}.`;
-  return [`${fates}${who} safe.`, ...others.map(r => resultText(r).text), removing].join(' ');
+  return [`${fates}${who} safe.`, ...others.map(r => resultText(r).text), sparedText(all), removing].filter(Boolean).join(' ');
 }
 
 /**
@@ -83,10 +103,11 @@ export function progressText(results, done, total) {
  * @param {Result[]} results
  */
 export function summaryText(results) {
-  const texts = results.map(resultText);
+  const texts = results.filter(r => !isSpared(r)).map(resultText);
   const plain = texts.filter(r => r.plain), notable = texts.filter(r => !r.plain);
   const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
-  return `${[...notable, ...summary].map(r => r.text).join(' ')} ${rotationWarning(results.flatMap(r => r.kept ?? []))}`.trim();
+  const warnings = [sparedText(results), rotationWarning(results.flatMap(r => r.kept ?? []))];
+  return [...[...notable, ...summary].map(r => r.text), ...warnings].filter(Boolean).join(' ');
 }
 
 /**
@@ -111,7 +132,7 @@ const fates = {
  */
 export async function addFateOfRow(result) {
   const { g, kept } = result;
-  if (!kept) return;
+  if (!kept || isSpared(result)) return;
 
   let order = { nonce: '', outcome: '', replaced_by: g.nonce };
   while (order?.replaced_by && order.replaced_by !== kept.nonce) {

@@ -1,6 +1,7 @@
 // A guest's stay in the recycle bin, as GET /v1/bin lists it.
 
 import { insisting, textOf } from './api.js';
+import { comingGuests } from './coming.js';
 import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
 import { awaitMarks, callEach } from './keepmany.js';
@@ -87,7 +88,7 @@ export function burstsOf(guests) {
 }
 
 // keeper makes the buttons with which a view keeps guests. `draw` shows the view, and `look` reads it again.
-export function keeper({ session, signal }, draw, look) {
+export function keeper({ get, session, signal }, draw, look) {
   const keeping = new Set();
   let said = '';
   let following = new AbortController(); // the results that are shown
@@ -111,7 +112,8 @@ export function keeper({ session, signal }, draw, look) {
   }
 
   // keep first puts every keep on record. Neither a failure nor leaving the view stops that: the other guests would be destroyed.
-  async function keep(...guests) {
+  // `findMore` returns further guests once those are on record.
+  async function keep(guests, findMore) {
     guests = guests.filter(g => !keeping.has(g.nonce));
     if (guests.length === 0) return;
     for (const g of guests) keeping.add(g.nonce);
@@ -120,6 +122,10 @@ export function keeper({ session, signal }, draw, look) {
 
     const post = insisting(say);
     const results = await callEach(guests, g => keepOne(g, post));
+
+    const isNew = g => !guests.some(known => known.target.guest.vmid === g.target.guest.vmid);
+    const more = (await findMore?.() ?? []).filter(isNew);
+    results.push(...await callEach(more, g => keepOne(g, post)));
     await callEach(results, addFateOfRow);
 
     const answers = results.flatMap(r => r.kept ?? []);
@@ -134,13 +140,22 @@ export function keeper({ session, signal }, draw, look) {
     await look().catch(draw);
   }
 
-  // burstNote offers to keep all guests of a burst.
-  function burstButton({ by, since, guests }) {
+  // restOf lists what a burst's caller has removed since it began, or can still remove. The view's list may be seconds old.
+  async function restOf({ by, since }) {
+    const bin = await get('/v1/bin').catch(() => ({ guests: [] })); // the view then shows what is left
+    const arrived = bin.guests.filter(g => takesKeep(g) && removedAt(g) >= since);
+    return [...comingGuests(bin.coming), ...arrived].filter(g => removerText(g) === by && mayWithdraw(g, session));
+  }
+
+  // burstButton offers to keep all guests of a burst. Only a caller's newest burst can still grow.
+  function burstButton(burst, i, bursts) {
+    const { by, since, guests } = burst, isNewest = bursts.findIndex(b => b.by === by) === i;
     const busy = guests.every(g => keeping.has(g.nonce));
     return element('div', { key: `burst ${guests.at(-1).nonce}` },
       element('p', {}, element('b', {}, `${by} removed ${guests.length} guests`), element('small', {}, 'the first ', time(since, 'within'))),
       element('button', {
-        type: 'button', disabled: busy, 'aria-label': `Keep all ${guests.length} that ${by} removed`, onclick: () => keep(...guests),
+        type: 'button', disabled: busy, 'aria-label': `Keep all ${guests.length} that ${by} removed`,
+        onclick: () => keep(guests, isNewest ? () => restOf(burst) : undefined),
       }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${guests.length}`));
   }
 
@@ -149,12 +164,14 @@ export function keeper({ session, signal }, draw, look) {
       takesKeep(g) && mayWithdraw(g, session) &&
         element('button', {
           type: 'button', class: 'keep', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`,
-          onclick: () => keep(g),
+          onclick: () => keep([g]),
         },
           icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
     // bursts has a button for each group of guests that were removed together.
-    bursts: guests => element('div', { class: 'bursts', key: 'bursts' },
-      burstsOf(guests.filter(g => takesKeep(g) && mayWithdraw(g, session))).map(burstButton)),
+    bursts(guests, coming) {
+      const all = [...guests.filter(takesKeep), ...comingGuests(coming).filter(g => g.stage === 'queued')];
+      return element('div', { class: 'bursts', key: 'bursts' }, burstsOf(all.filter(g => mayWithdraw(g, session))).map(burstButton));
+    },
     // said shows what became of the guests.
     said: () => element('p', { role: 'status', key: 'said', hidden: !said }, said),
   };

@@ -1,6 +1,7 @@
 // The recycle bin: guests that are destroyed on their day, unless people keep them.
 
 import { textOf } from '../api.js';
+import { comingNote } from '../coming.js';
 import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
@@ -24,17 +25,17 @@ export async function show(place, _params, context) {
   const keep = keeper(context, draw, look), again = requester(context, draw), stop = freezer(context, draw, look);
   const drafts = new Map(); // by request: the reason for “Destroy now”
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
-  let offersNow = false, partial = false, unreadable = 0, freeze;
+  let offersNow = false, partial = false, unreadable = 0, coming, freeze;
 
   context.title('Recycle bin');
   await context.follow(look);
 
   async function look() {
-    [{ guests, storages, partial, unreadable = 0 }, freeze] = await Promise.all([readBin(context), readFreeze(context)]);
+    [{ guests, storages, partial, unreadable = 0, coming }, freeze] = await Promise.all([readBin(context), readFreeze(context)]);
     offersNow = session.scopes.includes('request') && await canBeApproved();
     draw();
     findBackups();
-    return guests.some(isMoving);
+    return guests.some(isMoving) || coming?.summary.length > 0;
   }
 
   // canBeApproved is true if the reader can't read the policy: the request then shows who is missing.
@@ -139,6 +140,7 @@ export async function show(place, _params, context) {
   function notes() {
     return element('div', { class: 'tray', key: 'notes' },
       element('div', { class: 'messages' },
+        comingNote(coming),
         keep.said(),
         again.said(),
         refused(),
@@ -147,7 +149,7 @@ export async function show(place, _params, context) {
           stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
           ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.')),
       freezeNote(freeze, 'Guests aren’t destroyed on their day until the freeze ends.'),
-      element('div', { class: 'stops', key: 'stops' }, keep.bursts(guests), stop.button(Boolean(freeze))));
+      element('div', { class: 'stops', key: 'stops' }, keep.bursts(guests, coming), stop.button(Boolean(freeze))));
   }
 
   function table() {

@@ -2,6 +2,7 @@
 
 import { needsPeople } from '../advice.js';
 import { textOf } from '../api.js';
+import { comingNote } from '../coming.js';
 import { element, icon, renew } from '../element.js';
 import { factList, sized, stateText } from '../facts.js';
 import { freezer } from '../frozen.js';
@@ -99,6 +100,7 @@ export async function show(place, _params, context) {
       element('aside', {},
         keep.said(),
         bin.guests.length > 0 && recycled(bin.guests, keep),
+        comingNote(bin.coming),
         !may.read && element('section', {}, element('h2', {}, 'You see your own requests'),
           element('p', {}, 'To see everything, your access needs the scope read.')),
         fresh && may.request && element('section', {}, element('h2', {}, 'From a terminal'),

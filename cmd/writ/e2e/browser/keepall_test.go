@@ -4,6 +4,7 @@ package browser
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -40,6 +41,51 @@ func TestOneButtonKeepsAllGuestsThatOneCallerRemoved(t *testing.T) {
 	alice.seesNo("Keep all")
 	for vmid := 104; vmid <= 107; vmid++ {
 		if g, there := s.Sim.Guest(vmid); !there || g.Protection != (vmid == 107) {
+			t.Errorf("the host has %+v", g)
+		}
+	}
+}
+
+func TestKeepAllIncludesRemovalsOnTheirWay(t *testing.T) {
+	s := startSiteWith(t, func(s *site) []string {
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.Sim))
+		return []string{
+			"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password,
+			"WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0",
+		}
+	}, emptyPolicy, "bob")
+	bob := s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + withUndo)
+
+	s.Sim.AddUser("terraform@pve", "")
+	s.Sim.Grant("/", "terraform@pve", "Administrator", true)
+	_, err := s.Sim.AddToken("terraform@pve!tf", pvesim.Token{Secret: "secret"})
+	s.must(err)
+	s.addVM(104, "ci-104")
+	s.Remove(104)
+
+	queue, err := s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointQueue, Path: "/nodes/*/storage/*/content", Times: -1})
+	s.must(err)
+	t.Cleanup(queue.Release)
+	for vmid := 105; vmid <= 106; vmid++ {
+		s.addVM(vmid, fmt.Sprint("ci-", vmid))
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodDelete, fmt.Sprint(s.Gateway, "/api2/json/nodes/pve1/qemu/", vmid), nil)
+		r.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=secret")
+		s.Send(r)
+	}
+
+	bob.isOnAPhone()
+	bob.goes("#/bin")
+	bob.sees("2 more removals by terraform@pve!tf are on their way")
+	bob.looks("coming")
+	bob.clicks("Keep all 3")
+	bob.sees("2 guests hadn’t arrived")
+
+	queue.Release()
+	bob.sees("ci-104 was kept", "The recycle bin is empty")
+	bob.seesNo("on their way")
+	for vmid := 104; vmid <= 106; vmid++ {
+		if g, there := s.Sim.Guest(vmid); !there || g.Protection {
 			t.Errorf("the host has %+v", g)
 		}
 	}
