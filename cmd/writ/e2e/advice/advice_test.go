@@ -32,8 +32,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A row is one trouble, with either an alert or a kind of entry.
+// A row is one trouble, with an alert, a kind of entry, or a guide.
 type row struct {
+	guide string // the page that people open by themselves, because nothing raises an alarm
 	alert string
 	kind  attention.Kind
 	when  string // the cause, in a few words
@@ -48,9 +49,9 @@ type row struct {
 	notAutomated string
 }
 
-var table = slices.Concat(alertRows, kindRows)
+var table = slices.Concat(alertRows, kindRows, guideRows)
 
-func (r row) name() string { return r.alert + string(r.kind) + " " + r.when }
+func (r row) name() string { return r.guide + r.alert + string(r.kind) + " " + r.when }
 
 func TestEveryAlertAndKindHasARow(t *testing.T) {
 	var want []string
@@ -64,7 +65,7 @@ func TestEveryAlertAndKindHasARow(t *testing.T) {
 	var got []string
 	for _, r := range table {
 		got = append(got, r.alert+string(r.kind))
-		if !slices.Contains(want, r.alert+string(r.kind)) {
+		if r.guide == "" && !slices.Contains(want, r.alert+string(r.kind)) {
 			t.Errorf("the row %q is about no alert or kind that exists", r.name())
 		}
 		if isAutomated := r.cause != nil && r.follow != nil; isAutomated == (r.notAutomated != "") {
@@ -92,6 +93,10 @@ func TestAdviceWorksWhenFollowed(t *testing.T) {
 }
 
 func play(t *testing.T, r row) {
+	if r.guide != "" {
+		disktest.Run(t, func(t *testing.T, disk *disktest.Disk) { followGuide(newSite(t, disk, r.database), r) })
+		return
+	}
 	if r.alert == "" {
 		disktest.Run(t, func(t *testing.T, disk *disktest.Disk) { followRemedy(newSite(t, disk, r.database), r) })
 		return
@@ -123,6 +128,15 @@ func followRunbook(s *site, m *monitor, r row) {
 
 	p.wantNoHarm()
 	m.want("in the end", r.alert, false)
+}
+
+func followGuide(s *site, r row) {
+	r.cause(s)
+
+	p := newPerson(s)
+	p.opens("guides/" + r.guide + ".md")
+	r.follow(p)
+	p.wantNoHarm()
 }
 
 func followRemedy(s *site, r row) {
