@@ -121,6 +121,8 @@ type ConfigSeen struct {
 	Autostart            bool
 	// Drives has the sizes that the configuration states; nil if it wasn't read.
 	Drives DriveSizes
+	// Others lists the volumes in the configuration that aren't the guest's own, sorted.
+	Others []string
 	// StartedAtBoot means that writ's line in the notes says that the guest had autostart before it went into the recycle bin.
 	StartedAtBoot bool
 	// NotesFull means that the notes have no room for that line.

@@ -102,6 +102,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
+	slices.Sort(c.Seen.Config.Others)
 	c.Seen.Config.Drives = &driveSizes{c, notes}
 	c.Tags = splitTags(text["tags"])
 	c.Seen.Config.Tags = c.Tags
@@ -200,6 +201,7 @@ func (c *GuestConfig) readVolumes(g op.Guest, text map[string]string) {
 
 		whose := ownerByName(name, g.VMID)
 		if whose == others {
+			c.Seen.Config.Others = append(c.Seen.Config.Others, volid)
 			continue
 		}
 		// The only volume in a CD drive that the guest owns is the cloud-init disk.

@@ -18,7 +18,7 @@ func (a *advance) strandOwners(ctx context.Context, seen *bin.Seen) error {
 
 	var present []string
 	if seen != nil {
-		present = seen.Volumes
+		present = seen.Config.Others
 	}
 
 	for _, volume := range a.guest.ForeignVolumes(a.request.Plan(), present) {

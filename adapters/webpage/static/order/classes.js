@@ -23,6 +23,8 @@ export const classes = [
   {"name":"guest-set-aside","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"day","required":true}],"order":"Into the recycle bin","outcome":"put into the recycle bin","headline":"","losses":[]},
   {"name":"guest-keep","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"leave_protected"},{"name":"autostart"}],"order":"Keep","outcome":"kept","headline":"","losses":[]},
   {"name":"backup-protect","benign":true,"on":["volume"],"params":[{"name":"set_aside","required":true}],"order":"Protect","outcome":"protected","headline":"","losses":[]},
+  {"name":"backup-pin","benign":true,"on":["volume"],"params":[],"order":"Protect for now","outcome":"protected for now","headline":"","losses":[]},
+  {"name":"backup-unpin","benign":true,"on":["volume"],"params":[],"order":"End the temporary protection of","outcome":"left to its retention again","headline":"","losses":[]},
 ];
 
 // The calls that people can approve as a host-call.

@@ -371,6 +371,7 @@ func TestDoctorCommandsRepairHost(t *testing.T) {
 	want := []string{
 		"pveum role add WritAttempt-VM.Config.Options --privs 'VM.Config.Options'", // to put guests into the recycle bin
 		"pveum role modify WritAttempt-VM.PowerMgmt --privs 'VM.PowerMgmt'",
+		"pveum role modify WritServiceStorages --privs 'Datastore.Allocate Datastore.AllocateSpace Datastore.Audit'", // to pin their backups
 		"pveum acl modify /storage --tokens 'writ@pve!writ' --roles WritLookStorages --propagate 1",
 		"pveum acl delete / --users writ-launch@pve --roles Administrator",
 	}

@@ -35,6 +35,10 @@ func TestKeepStrandsTheOwnerOfItsDiskAtOnce(t *testing.T) {
 			w.Sim.PowerGuest(105, true)
 			clocktest.Pass(2 * time.Minute)
 		}, bin.StateStranded},
+		"with a disk that was attached during the wait": {unlisted, func(w *servicetest.World) {
+			w.Sim.EditGuest(105, map[string]string{"scsi2": owned + ",size=1G"})
+			w.Keep(105)
+		}, bin.StateStranded},
 		"after a detach in the recycle bin": {owned, func(w *servicetest.World) {
 			pageOf(w, "alice").do("PUT", "/nodes/pve1/qemu/105/config", "delete=scsi1")
 			w.Keep(105)

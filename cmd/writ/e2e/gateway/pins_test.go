@@ -264,6 +264,57 @@ func TestProtectionThatPeopleRemoveIsNotSetAgain(t *testing.T) {
 	})
 }
 
+func TestPinsNeedNoPeopleAfterAFault(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for name, fault := range map[string]cluster.Fault{
+		"the call is lost":  {Kind: cluster.FaultCut},
+		"the reply is lost": {Kind: cluster.FaultCut, After: true},
+		"the server is busy": {
+			Kind: cluster.FaultAnswer, Status: http.StatusInternalServerError, Reason: "400 Bad Request",
+			Body: `{"data":null,"message":"400 Bad Request\n"}`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w, earlier := newPinSite(t, 2)
+				w.Start()
+				fault.Method, fault.Path = "PUT", anyBackup
+
+				injectFault(w, fault)
+				w.Remove(105)
+				wantProtected(w, earlier...)
+
+				injectFault(w, fault)
+				w.Keep(105)
+				wantProtected(w)
+				wantOwnNotes(w, earlier...)
+				wantNothingToSettle(w)
+			})
+		})
+	}
+}
+
+func TestPinThatArrivesAfterTheKeepIsLifted(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w, earlier := newPinSite(t, 1)
+		w.Start()
+		late, err := w.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Method: "PUT", Path: anyBackup, Point: cluster.PointFork, ClientGone: true})
+		sitetest.NoError(t, err)
+		w.Remove(105)
+		wantProtected(w, earlier...)
+		w.Keep(105)
+		wantProtected(w)
+
+		late.Release()
+		wantProtected(w, earlier...)
+		clocktest.Pass(15 * time.Minute)
+		wantProtected(w)
+		wantOwnNotes(w, earlier...)
+		wantNothingToSettle(w)
+	})
+}
+
 func TestHangingBackupStorageDelaysNoRemovalOrKeep(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
