@@ -72,6 +72,7 @@ func (s *store) count(ctx context.Context, typ string, data []byte) {
 		return
 	case op.TypeContested:
 		m.contested.Inc()
+		m.lateCall.note(m.now())
 		return
 	case outside.TypeDestroyed:
 		var d outside.Destroyed

@@ -38,6 +38,7 @@ type Metrics struct {
 	ended     *prometheus.CounterVec
 	refusals  *prometheus.CounterVec
 	contested prometheus.Counter
+	lateCall  lastEvent
 	bypassed  prometheus.Counter
 	bypass    lastEvent
 	appends   *prometheus.HistogramVec
@@ -111,6 +112,9 @@ func New(version string, now func() time.Time) *Metrics {
 	m.contested = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "writ_contested_total", Help: "ALARM: tasks that the host started for attempts that had ended.",
 	})
+	lateCallAge := m.lateCall.ageGauge(prometheus.GaugeOpts{
+		Name: "writ_contested_age_seconds", Help: "Time since writ_contested_total last rose; +Inf if it hasn't.",
+	}, now)
 	m.bypassed = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "writ_bypassed_total", Help: "ALARM: guests, disks, pools and backups that were destroyed outside writ.",
 	})
@@ -125,7 +129,7 @@ func New(version string, now func() time.Time) *Metrics {
 	build.WithLabelValues(version).Set(1)
 
 	m.startAtZero()
-	m.registry.MustRegister(m.contested, m.bypassed, bypassAge, m.subscribers, build,
+	m.registry.MustRegister(m.contested, lateCallAge, m.bypassed, bypassAge, m.subscribers, build,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

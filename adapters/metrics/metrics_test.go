@@ -119,6 +119,10 @@ func TestRecordedEventsAreCounted(t *testing.T) {
 		`writ_append_seconds_count{outcome="unknown"}`:                                                    "1",
 		`writ_build_info{version="test"}`:                                                                 "1",
 	})
+	if before, now := atStart["writ_contested_age_seconds"], figures(t, m)["writ_contested_age_seconds"]; before != "+Inf" || now == before {
+		t.Errorf("the age of the last late call was %q and is %q, want it infinite until there is one", before, now)
+	}
+
 	// Prometheus sees no increase in a series that begins at 1.
 	for name := range figures(t, m) {
 		isNoCounter := strings.HasPrefix(name, "writ_build_info") || strings.HasSuffix(name, "_age_seconds")

@@ -138,7 +138,14 @@ func taskOfAttempt(row inventory.TaskRow) (t outside.Task, mayHaveActed bool) {
 		return t, false
 	}
 
+	// On LVM with saferemove, a task that frees a volume starts this one to overwrite it (pve-storage Storage.pm#vdisk_free). The
+	// deletion of a volume through the API always has an id.
+	if u.Type == "imgdel" && u.ID == "" {
+		return t, false
+	}
+
 	t = taskOf(row, u)
+	t.Starts = u.Type == "qmstart" || u.Type == "vzstart" || u.Type == "hastart"
 	return t, t.Failed == "" || !wasStopped(u.Type, row.Status)
 }
 

@@ -29,7 +29,8 @@ groups:
           description: '{{ $labels.instance }} starts no new ops, but still answers reads. Its log says why.'
           runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritLaunchingStopped.md
       - alert: WritLateTask
-        expr: 'writ_contested_total > 0'
+        # As for WritBypassed.
+        expr: 'increase(writ_contested_total[1h]) > 0 or writ_contested_age_seconds < 3600'
         labels: {severity: page}
         annotations:
           summary: 'The host began a task for an op that had ended'

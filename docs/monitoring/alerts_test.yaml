@@ -57,10 +57,26 @@ tests:
   - name: WritLateTask
     interval: 1m
     input_series:
-      - {series: 'writ_contested_total{instance="writ-1"}', values: '0x5 1x10'}
+      - {series: 'writ_contested_total{instance="writ-1"}', values: '0x5 1x1 0x90'} # writ is restarted
     alert_rule_test:
       - {eval_time: 0m, alertname: WritLateTask}
-      - eval_time: 8m
+      - {eval_time: 80m, alertname: WritLateTask}
+      - eval_time: 30m
+        alertname: WritLateTask
+        exp_alerts:
+          - exp_labels: {instance: writ-1, severity: page}
+            exp_annotations:
+              summary: 'The host began a task for an op that had ended'
+              description: 'A delayed request took effect, perhaps on the wrong guest. Check the guest and the cluster''s task list now.'
+              runbook_url: 'https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritLateTask.md'
+  - name: WritLateTask before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'writ_contested_total{instance="writ-1"}', values: '1x90'}
+      - {series: 'writ_contested_age_seconds{instance="writ-1"}', values: '10+60x90'}
+    alert_rule_test:
+      - {eval_time: 61m, alertname: WritLateTask}
+      - eval_time: 1m
         alertname: WritLateTask
         exp_alerts:
           - exp_labels: {instance: writ-1, severity: page}

@@ -41,6 +41,7 @@ type Task struct {
 	Target     op.Target
 	Began      time.Time // by the node's clock, as Ended
 	Ended      time.Time
+	Starts     bool   // a guest. Only set in Tasks.OfAttempts
 	Restores   bool   // a backup, perhaps over a guest
 	Moves      bool   // a guest, perhaps to another cluster
 	Failed     string // how it ended unless it succeeded

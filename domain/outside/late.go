@@ -23,6 +23,10 @@ func (t Task) Contradicts(events []op.Event) (attempt op.Header, isLate bool) {
 			continue
 		}
 
+		if t.Starts && launch.Class != op.GuestStart { // a restore or rollback ends with it, and that task is judged by itself
+			return op.Header{}, false
+		}
+
 		switch e := event.(type) {
 		case *op.TaskRunning:
 			if e.UPID == t.UPID {
@@ -30,7 +34,6 @@ func (t Task) Contradicts(events []op.Event) (attempt op.Header, isLate bool) {
 			}
 			hasOtherTask = e.UPID != "" // a settlement as done records this event without a task
 		case *op.Succeeded:
-			// The attempt's task may start others, such as a guest's start after a restore.
 			return launch.Header, !hasOtherTask && e.Resolution != nil && t.beganAfter(e.At, launch)
 		case *op.Failed:
 			return launch.Header, t.contradictsFailure(e, launch, hasOtherTask)

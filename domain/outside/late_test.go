@@ -31,6 +31,12 @@ func TestTaskContradictsAttemptThatEndedWithoutIt(t *testing.T) {
 	retry := events{
 		&op.Launching{Header: second(20), Credential: "writ@pve!w-2"}, &op.TaskRunning{Header: second(20)}, &op.Succeeded{Header: second(21)},
 	}
+	start := outside.Task{UPID: "UPID:4", User: "writ@pve!w-1", Began: minute(15), Starts: true}
+	launchOf := func(c op.Class) *op.Launching {
+		l := *launch
+		l.Class = c
+		return &l
+	}
 	ofRetry := outside.Task{UPID: "UPID:2", User: "writ@pve!w-2", Began: minute(20)}
 
 	for name, c := range map[string]struct {
@@ -48,7 +54,9 @@ func TestTaskContradictsAttemptThatEndedWithoutIt(t *testing.T) {
 		"on a node that is behind":      {task(7, ""), events{behind, unknown}, true},
 		"succeeds despite a rejection":  {task(0, ""), events{launch, rejected}, true},
 		"a duplicate after no effect":   {duplicate(15), events{launch, running, noEffect}, true},
+		"the call of a start":           {start, events{launchOf(op.GuestStart), unknown}, true},
 
+		"ends a settled restore":   {start, events{launchOf(op.RestoreOverwrite), unknown}, false},
 		"its own":                  {task(0, ""), events{launch, running, &op.Succeeded{Header: first(1)}}, false},
 		"its own, without effect":  {task(0, "locked"), events{launch, running, noEffect}, false},
 		"a lost reply":             {task(0, ""), events{launch}, false},

@@ -269,6 +269,17 @@ func (d *dump) stop(t *cluster.Task) string {
 	return ""
 }
 
+// freeFleecingImage ends the backup of a running machine with fleecing, even if that has failed. The image itself isn't simulated.
+// (qemu-server: PVE::VZDump::QemuServer#cleanup)
+func (d *dump) freeFleecingImage(t *cluster.Task) {
+	fleecing := cmp.Or(d.b.params["fleecing"], t.Node.BackupDefaults["fleecing"])
+	isRunningMachine := d.locked && d.g.Kind == cluster.QEMU && d.g.Running
+	if isRunningMachine && cluster.Option(fleecing, "enabled") == "1" {
+		storages := d.b.s.storages
+		storages.WipeFreed(t, storages.Stores[cluster.Option(fleecing, "storage")], "vm-"+strconv.Itoa(d.vmid)+"-fleece-0")
+	}
+}
+
 // writeArchive writes the data to a temporary file, which no list shows. A backup server lists its unfinished snapshot
 // with size 1 (pve-storage: PVE::Storage::PBSPlugin#list_volumes).
 func (d *dump) writeArchive(t *cluster.Task) string {
@@ -382,6 +393,8 @@ func (d *dump) end(t *cluster.Task) {
 	if d.unfinished != nil {
 		d.unfinished.Drop()
 	}
+
+	d.freeFleecingImage(t)
 
 	there := d.g != nil && s.guests.Guests[d.vmid] == d.g
 	holdsLock := d.locked && there && d.g.Conf.Values["lock"] == "backup"

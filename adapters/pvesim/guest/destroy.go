@@ -240,6 +240,7 @@ func (d *destroy) remove(t *cluster.Task, volid string) string {
 	failure := st.Remove(t, v)
 	if failure == "" {
 		d.s.RecordEffect(t, cluster.VolumeFreed, d.g, volid)
+		d.s.storages.WipeFreed(t, st, storage.NameOf(volid))
 	}
 	return failure
 }

@@ -124,6 +124,7 @@ func (j *snapshotJob) freeMemory(t *cluster.Task, volid string) string {
 			return j.ignoreIfForced(t, text)
 		}
 		j.effect(t, cluster.VolumeFreed, g, volid)
+		j.s.storages.WipeFreed(t, st, storage.NameOf(volid))
 	}
 	return ""
 }

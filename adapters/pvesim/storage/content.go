@@ -297,16 +297,24 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	}
 	gone(v)
 
-	if st.Type == "lvm" && st.SafeRemove {
-		// A second task overwrites the data, which have another name until then.
-		s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(),
-			cluster.Instant(cluster.StageZero, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-				t.Print("zero-out data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
-				t.Print("successfully removed volume " + name + " (" + st.group() + "/del-" + name + ")")
-				return ""
-			}))
-	}
+	s.WipeFreed(t, st, name)
 	return ""
+}
+
+// WipeFreed overwrites a volume that a task has freed, if its storage has saferemove. That is a second task without an id, under the
+// first one's credential. (pve-storage: PVE::Storage#vdisk_free)
+func (s *Storages) WipeFreed(t *cluster.Task, st *Storage, name string) {
+	if st == nil || st.Type != "lvm" || !st.SafeRemove {
+		return
+	}
+
+	// The data have another name until then.
+	s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(),
+		cluster.Instant(cluster.StageZero, s.cluster.Pace.Volume, func(t *cluster.Task) string {
+			t.Print("zero-out data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
+			t.Print("successfully removed volume " + name + " (" + st.group() + "/del-" + name + ")")
+			return ""
+		}))
 }
 
 var contentTypes = []string{"images", "rootdir", "vztmpl", "iso", "backup", "snippets", "import", "none"}

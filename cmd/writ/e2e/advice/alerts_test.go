@@ -50,7 +50,7 @@ var alertRows = []row{
 			p.sees(`qmdestroy:100`)
 			p.types(`writ decline ID`, "ID="+p.order)
 			p.types(`writ store backup`)
-			p.types(`systemctl restart writ`)
+			p.waits(`ends after an hour`, time.Hour)
 			p.does(`lists the call for a week`, func() { p.stillListed = true })
 		},
 	},

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/domain/attention"
@@ -70,6 +71,31 @@ func TestHarmlessTasksAreNoLateCalls(t *testing.T) {
 		s.wantAllWell()
 		if has := s.inventory(); !slices.Contains(has, fmt.Sprint("guest ", web)) || slices.Contains(has, fmt.Sprint("guest ", db)) {
 			t.Errorf("the host has %q, want web without db", has)
+		}
+	})
+}
+
+func TestCleanUpOfFailedBackupIsNoLateCall(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
+		s := newSite(t, disk, false)
+		s.Sim.AddStorage(pvesim.Storage{ID: "san", Type: "lvm", Content: []string{"images"}, SafeRemove: true})
+		s.Sim.SetBackupDefaults("pve1", map[string]string{"fleecing": "enabled=1,storage=san"})
+		s.Sim.PowerGuest(web, true)
+		s.inject(cluster.Fault{Kind: cluster.TaskFail, TaskType: "vzdump", Stage: cluster.StageArchive})
+
+		policy := s.Path("policy.yaml")
+		s.write(policy, s.read(policy)+"\nbenign: [{callers: [nightly], classes: [backup-create], on: {vmids: [100]}}]\n")
+		s.mustRun("token create nightly --scope submit,read,backup --out token")
+		s.restart()
+		failed := s.writ(fmt.Sprint("submit --token-file token --class backup-create --storage local --node pve1 --qemu ", web))
+		s.pass(5 * time.Minute)
+
+		if !strings.Contains(s.asRoot(http.MethodGet, "/nodes/pve1/tasks", ""), ":imgdel::") {
+			t.Fatalf("the host has cleaned nothing up: %s", failed.text)
+		}
+		if entries := s.listed(attention.LateCall); entries != "" {
+			t.Errorf("writ status says: %s", entries)
 		}
 	})
 }

@@ -362,8 +362,8 @@ func (s *site) inject(f cluster.Fault) *cluster.InjectedFault {
 	return injected
 }
 
-// asRoot calls the host's own address.
-func (s *site) asRoot(method, path, form string) {
+// asRoot calls the host's own address, and returns the answer's data.
+func (s *site) asRoot(method, path, form string) string {
 	s.T.Helper()
 	r, err := http.NewRequestWithContext(s.T.Context(), method, s.Host+"/api2/json"+path, strings.NewReader(form))
 	s.must(err)
@@ -374,10 +374,12 @@ func (s *site) asRoot(method, path, form string) {
 	r.Header.Set("Cookie", "PVEAuthCookie="+ticket)
 	r.Header.Set("CSRFPreventionToken", csrf)
 
-	if a := s.Send(r); !strings.HasPrefix(a.Status, "200") {
+	a := s.Send(r)
+	if !strings.HasPrefix(a.Status, "200") {
 		s.T.Fatalf("%s %s: %+v", method, path, a)
 	}
 	s.pass(5 * time.Second)
+	return string(a.Data)
 }
 
 // configure adds top-level keys to the configuration.

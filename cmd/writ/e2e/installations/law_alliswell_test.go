@@ -13,6 +13,9 @@ import (
 
 func (w *world) judgeAllIsWell() {
 	w.judgeLeftovers()
+	if i := slices.IndexFunc(w.status.Attention, func(e entry) bool { return e.Kind == "late-call" }); i >= 0 {
+		w.breach("law 5, false alarm", "no history delays a call, but writ says: %s", w.status.Attention[i].Text)
+	}
 	if !w.status.OK || !w.leads {
 		return
 	}
