@@ -43,6 +43,8 @@ type Options struct {
 	// Known lists the PolicyDigests of the policies that the auditor knows. Any other recorded policy is a
 	// finding. Policies aren't signed, so nothing else reveals a forged one.
 	Known []op.Digest
+	// KnownFindings has the auditor's note for the id of each finding that they have reviewed. Those don't make the record unsound.
+	KnownFindings map[string]string
 	// Seals are those that the auditor has kept. Without them, a shortened or rewritten record can be sound.
 	Seals []seal.Seal
 	// UnreadableSeals counts further seals of the auditor that are cut off, garbled or of an unknown version.
@@ -93,6 +95,7 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 		types: make(map[string]uint64), unknownStreams: make(map[string]int),
 	}
 	a.seals, a.observe = newSealing(a.ledger, o.Seals, o.UnreadableSeals), o.Observe
+	a.knownFindings = o.KnownFindings
 	a.snapshot = &snapshot{audience: a.ledger}
 	a.standing.orders = make(map[op.Nonce]*standingOrder)
 	a.bin.guests, a.bin.asked = make(map[op.Nonce]*recycledGuest), make(map[string][]op.Nonce)
@@ -118,6 +121,9 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	if err != nil {
 		err = fmt.Errorf("read the ledger: %w", err)
 		r.Stopped = SafeLine(HideNonces(err.Error()))
+	}
+	if r.Complete {
+		r.UnmatchedFindings = a.unmatchedFindings()
 	}
 	r.Sound = r.Complete && r.findings() == 0
 	return r, err

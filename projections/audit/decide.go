@@ -123,7 +123,7 @@ func (w *opsAuditor) policyOf(ev *eventstore.Recorded, opID string, serial uint6
 	switch newest := w.snapshot.policy; {
 	case p == newest && at.Before(p.at.Add(-lookDelay)):
 		expected := fmt.Sprintf("a decision not before its policy %d, of %s", serial, stamp(p.at))
-		w.find(PolicyMissing, ev, opID, expected, "one dated "+stamp(at)+backdated)
+		w.findWithID(PolicyMissing, ev, opID, expected, "one dated "+stamp(at)+backdated)
 	case !w.snapshot.inForce(p, at):
 		w.find(PolicySuperseded, ev, opID,
 			fmt.Sprintf("a decision by policy %d of %s, the newest on record before it", newest.serial, stamp(newest.at)),

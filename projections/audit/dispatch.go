@@ -43,6 +43,7 @@ type auditor struct {
 	main   *tally
 	ops    *opsAuditor
 
+	knownFindings         map[string]string // see Options
 	seals                 *sealing
 	observe               func(Observed)
 	observed              Observed // the present event

@@ -117,6 +117,8 @@ func (k Kind) Meaning() string {
 
 // A Finding is something that doesn't hold.
 type Finding struct {
+	// ID is empty unless an auditor can declare the finding known.
+	ID       string `json:"id,omitempty"`
 	Kind     Kind   `json:"kind"`
 	Stream   string `json:"stream,omitempty"` // with a shortened nonce
 	Revision uint64 `json:"revision"`
@@ -124,6 +126,8 @@ type Finding struct {
 	OpID     string `json:"op_id,omitempty"`
 	Expected string `json:"expected"`
 	Found    string `json:"found"`
+	// Note is the auditor's, for a known finding.
+	Note string `json:"note,omitempty"`
 }
 
 func compareFindings(a, b Finding) int {
@@ -149,6 +153,7 @@ type tally struct {
 	findings []Finding // the first ones, up to the auditor's limit
 	before   int       // number of findings when the last event was read
 	kinds    map[Kind]int
+	known    []Finding // which the other fields leave out
 	notRerun map[string]int
 	notes    map[string]int
 	today    todayTally
@@ -161,17 +166,25 @@ func (a *auditor) newTally() *tally {
 	}
 }
 
-// find records a finding. The checks after the last event may find something of earlier events, so they have room of
-// their own.
+// find records a finding.
 func (t *tally) find(kind Kind, e *eventstore.Recorded, opID, expected, found string) {
-	t.kinds[kind]++
-	if len(t.findings) >= t.auditor.limit+t.before {
-		return
-	}
-	t.findings = append(t.findings, Finding{
+	t.add(newFinding(kind, e, opID, expected, found))
+}
+
+func newFinding(kind Kind, e *eventstore.Recorded, opID, expected, found string) Finding {
+	return Finding{
 		Kind: kind, Stream: streamShown(e.Stream), Revision: uint64(e.Revision), Position: uint64(e.Position), OpID: SafeLine(opID),
 		Expected: SafeLine(expected), Found: SafeLine(found),
-	})
+	}
+}
+
+// add counts a finding, and lists it if there is room. The checks after the last event may find something of earlier events, so they
+// have room of their own.
+func (t *tally) add(f Finding) {
+	t.kinds[f.Kind]++
+	if len(t.findings) < t.auditor.limit+t.before {
+		t.findings = append(t.findings, f)
+	}
 }
 
 func (t *tally) sorted() []Finding {

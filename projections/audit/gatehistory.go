@@ -103,11 +103,9 @@ func (b *gateHistory) addTo(s *Story, attempts map[string]bool, damaged bool) {
 			"Look at the host. The task: %s", c.Attempt, c.State, c.UPID)
 		s.Steps = append(s.Steps, otherStreamStep(&c.event, c.At, alarm))
 		expected, found := contestedWords(&c.Contested)
-		s.Findings = append(s.Findings, Finding{
-			Kind: Contested, Stream: streamShown(c.event.Stream), Revision: uint64(c.event.Revision),
-			Position: uint64(c.event.Position), OpID: SafeLine(c.OpID),
-			Expected: expected, Found: found,
-		})
+		f := newFinding(Contested, &c.event, c.OpID, expected, found)
+		f.ID = findingID(s.Ledger, Contested, &c.event)
+		s.Findings = append(s.Findings, f)
 	}
 }
 

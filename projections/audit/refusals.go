@@ -35,7 +35,7 @@ func (w *opsAuditor) gateEvent(e *eventstore.Recorded) {
 		var r op.Contested
 		if err = op.Unmarshal(e.Data, &r); err == nil {
 			expected, found := contestedWords(&r)
-			w.find(Contested, e, r.OpID, expected, found)
+			w.findWithID(Contested, e, r.OpID, expected, found)
 		}
 	default:
 		w.find(UnknownEvent, e, "", "an event about refusals", e.Type)

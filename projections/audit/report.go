@@ -20,7 +20,7 @@ type Report struct {
 	// Complete reports whether the source was read to its end. If not, Stopped or a finding says why.
 	Complete bool   `json:"complete"`
 	Stopped  string `json:"stopped,omitempty"`
-	// Sound reports whether the audit is complete and has no findings.
+	// Sound reports whether the audit is complete and has no findings, except for known ones.
 	Sound bool `json:"sound"`
 	// NewerFeatures lists the features of a newer version that the ledger names. Their events cause findings in this version.
 	NewerFeatures []string `json:"newer_features,omitempty"`
@@ -46,6 +46,9 @@ type Report struct {
 	// Findings lists the first ones, by position. FindingsByKind counts all.
 	Findings       []Finding    `json:"findings"`
 	FindingsByKind map[Kind]int `json:"findings_by_kind"`
+	// KnownFindings are all those of Options.KnownFindings. UnmatchedFindings are its other ids, if the audit is complete.
+	KnownFindings     []Finding `json:"known_findings,omitempty"`
+	UnmatchedFindings []string  `json:"unmatched_findings,omitempty"`
 	// InFlight lists ops that haven't ended, the oldest first. The record doesn't show whether one is running or
 	// indeterminate.
 	InFlight []InFlight `json:"in_flight"`
@@ -209,7 +212,7 @@ func (a *auditor) report(source string) *Report {
 	r := &Report{
 		Version: ReportVersion, Ledger: a.ledger, Source: source, LastPosition: a.last, Types: a.types, Counts: t.counts,
 		NotRerun: t.notRerun, Notes: t.notes, Rollbacks: append([]Rollback{}, a.rollbacks...), Others: a.unknownStreams,
-		Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds,
+		Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds, KnownFindings: t.known,
 		InFlight: append([]InFlight{}, inFlight[:min(len(inFlight), a.limit)]...), cut: a.cut,
 		Seals: seals, Alarms: a.alarms, PolicyChanges: a.policyChanges, sealedChanges: a.seals.changes,
 		instances: a.instancesOnRecord(), NewerFeatures: a.newer,

@@ -22,6 +22,9 @@ type Row struct{ Name, Value string }
 func (r *Report) Verdict() string {
 	n := r.findings()
 	switch {
+	case n == 0 && r.Complete && len(r.KnownFindings) > 0:
+		return fmt.Sprintf("SOUND, except for %s: %s, and all other checks passed",
+			plural(uint64(len(r.KnownFindings)), "known finding", "known findings"), plural(r.Counts.Events, "event", "events"))
 	case n == 0 && r.Complete:
 		return fmt.Sprintf("SOUND: %s, and all checks passed", plural(r.Counts.Events, "event", "events"))
 	case n == 0:
@@ -162,11 +165,13 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 
 	table(&b, "Findings", r.KindRows())
-	for i, f := range r.Findings {
-		fmt.Fprintf(&b, "\n  %d. %s  %s\n     expected  %s\n     found     %s\n", i+1, f.Kind, f.Where(), f.Expected, f.Found)
-	}
+	textFindings(&b, r.Findings)
 	if n := r.Omitted(); n > 0 {
 		fmt.Fprintf(&b, "\n  and %d more\n", n)
+	}
+	if len(r.KnownFindings) > 0 {
+		fmt.Fprint(&b, "\nKnown findings\n")
+		textFindings(&b, r.KnownFindings)
 	}
 
 	table(&b, "Alarms on record", r.Alarms.Rows())
@@ -180,6 +185,19 @@ func (r *Report) WriteText(w io.Writer) error {
 	r.textInFlight(&b)
 	r.textToday(&b)
 	return writeForPeople(w, &b)
+}
+
+// textFindings lists findings. No line may begin with an id, or it could pass for a line of an auditor's list.
+func textFindings(b *bytes.Buffer, findings []Finding) {
+	for i, f := range findings {
+		fmt.Fprintf(b, "\n  %d. %s  %s\n     expected  %s\n     found     %s\n", i+1, f.Kind, f.Where(), f.Expected, f.Found)
+		if f.ID != "" {
+			fmt.Fprintf(b, "     id        %s\n", f.ID)
+		}
+		if f.Note != "" {
+			fmt.Fprintf(b, "     note      %s\n", f.Note)
+		}
+	}
 }
 
 // writeForPeople writes a text with its times as people read them. The same sentences keep RFC 3339 in JSON.
@@ -282,6 +300,9 @@ func (s *Story) WriteText(w io.Writer) error {
 	for i, f := range s.Findings {
 		fmt.Fprintf(&b, "\nDOES NOT HOLD (%d): %s: %s\n  at        %s\n  expected  %s\n  found     %s\n", i+1, f.Kind, f.Kind.Meaning(),
 			f.Where(), f.Expected, f.Found)
+		if f.ID != "" {
+			fmt.Fprintf(&b, "  id        %s\n", f.ID)
+		}
 	}
 	for _, why := range slices.Sorted(maps.Keys(s.NotRerun)) {
 		fmt.Fprintf(&b, "\nA decision can't be repeated: %s (%d)\n", why, s.NotRerun[why])

@@ -202,6 +202,14 @@ func (p *page) Findings() []audit.Finding {
 	return p.Audit.Findings[:min(len(p.Audit.Findings), maxFindings)]
 }
 
+// KnownFindings returns all findings that the auditor has reviewed. A page about one guest only counts them, too.
+func (p *page) KnownFindings() []audit.Finding {
+	if p.VMID != 0 {
+		return nil
+	}
+	return p.Audit.KnownFindings
+}
+
 // summed returns the standing orders whose operations are summed up. A page about one guest lists each one.
 func (p *page) summed() []*StandingOrder {
 	if p.VMID != 0 {

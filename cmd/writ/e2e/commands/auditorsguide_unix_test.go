@@ -83,14 +83,14 @@ func TestAuditorsGuide(t *testing.T) {
 		screen += mustRun(t, words[1:]...)
 	}
 	for want, times := range map[string]int{
-		"\nSOUND: ": 2, "according to 1 seal": 2, "1 destructive operation": 1, "were checked and hold": 1,
+		"\nSOUND: ": 3, "according to 1 seal": 3, "1 destructive operation": 1, "were checked and hold": 1,
 	} {
 		if got := strings.Count(screen, want); got != times {
 			t.Errorf("got %q %d times, want %d:\n%s", want, got, times, screen)
 		}
 	}
 
-	// Both steps notice a version that the auditor lacks.
+	// Each check notices a version that the auditor lacks.
 	versions, err := filepath.Glob("policy-versions/*")
 	must(t, err)
 	for _, version := range versions {

@@ -3,6 +3,7 @@ package ops
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,11 +15,12 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/seal"
+	"github.com/writ-pve/writ/internal/textfile"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
 // evidenceFlags name what the auditor has kept apart from the ledger.
-type evidenceFlags struct{ seals, known, changes []string }
+type evidenceFlags struct{ seals, known, findings, changes []string }
 
 func (f *evidenceFlags) register(cmd *cobra.Command) {
 	fl := cmd.Flags()
@@ -26,6 +28,8 @@ func (f *evidenceFlags) register(cmd *cobra.Command) {
 		"text with seals that were kept elsewhere, such as a mailbox or a collector's export; can be repeated")
 	fl.StringArrayVar(&f.known, "known-policy", nil,
 		"policy file that you know, or a folder of them; can be repeated. Any other policy on record is a finding")
+	fl.StringArrayVar(&f.findings, "known-findings", nil,
+		"file with the findings that you have reviewed, each as a line with its id and your note; can be repeated")
 	fl.StringArrayVar(&f.changes, "changes", nil,
 		"changes that passed the gateway of another instance: its export's FILE-changes, or its folder; can be repeated")
 }
@@ -38,6 +42,16 @@ func (f *evidenceFlags) read(a *app, o *audit.Options) error {
 		}
 		o.Known = append(o.Known, digests...)
 	}
+
+	o.KnownFindings = make(map[string]string)
+	for _, path := range f.findings {
+		notes, err := readKnownFindings(path)
+		if err != nil {
+			return fmt.Errorf("--known-findings: %w", err)
+		}
+		maps.Copy(o.KnownFindings, notes)
+	}
+
 	for _, path := range f.seals {
 		seals, unreadable, err := a.readSeals(path)
 		if err != nil {
@@ -47,6 +61,34 @@ func (f *evidenceFlags) read(a *app, o *audit.Options) error {
 		o.UnreadableSeals += unreadable
 	}
 	return nil
+}
+
+// maxKnownFindingsBytes has room for over 100,000 findings. After a wrong clock, each op has two.
+const maxKnownFindingsBytes = 16 << 20
+
+func readKnownFindings(path string) (map[string]string, error) {
+	data, err := files.Read(path, maxKnownFindingsBytes) // unlike other texts, it may be empty
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.DecodePlain(data)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+
+	notes, err := audit.ParseKnownFindings(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return notes, nil
+}
+
+// warnOfUnmatched warns of the auditor's ids that no finding has.
+func (a *app) warnOfUnmatched(r *audit.Report) {
+	for _, id := range r.UnmatchedFindings {
+		console.PrintWarnings(a.Err, []string{"--known-findings: this record has no finding with the id " + id + ". " +
+			"If the id is right, its event was changed or removed, or this is another ledger"})
+	}
 }
 
 // readKnownPolicies returns the digest of a policy file, or those of the policy files in a folder.

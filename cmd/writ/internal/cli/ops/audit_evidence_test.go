@@ -5,6 +5,7 @@ import (
 	"html"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,8 @@ func TestAuditNamesEvidenceThatItCantUse(t *testing.T) {
 		{"--changes", export + ".gone", "no such file"},
 		{"--known-policy", t.TempDir(), "has no file whose name ends in .yaml"},
 		{"--seals", seals, "ignored 1 seal"},
+		{"--known-findings", writtest.File(t, "reviewed", "# 2027\nall of them\n"), "line 2 begins with"},
+		{"--known-findings", export, "line 1 begins with"},
 	} {
 		code, said := writtest.Run(t, Commands, "audit", "verify", "--export", export, c.flag, c.path)
 		if code == 0 || !strings.Contains(strings.Join(strings.Fields(said), " "), c.want) {
@@ -87,5 +90,19 @@ func TestAuditAndReportCountUnreadableSeals(t *testing.T) {
 	page, _ := os.ReadFile(filepath.Join(out, "report.html"))
 	if !strings.Contains(html.UnescapeString(string(page)), want) {
 		t.Errorf("the page lacks %q:\n%s", want, said)
+	}
+}
+
+func TestAuditWarnsOfKnownFindingThatIsGone(t *testing.T) {
+	const id = "finding-0123456789abcdef0123456789ab"
+	empty := writtest.File(t, "empty", "")
+	fromNotepad := writtest.File(t, "reviewed", "\ufeff"+id+" INC-7\r\n")
+
+	for _, command := range [][]string{{"verify"}, {"report", "--out", t.TempDir()}} {
+		args := slices.Concat([]string{"audit"}, command, []string{"--export", emptyExport(t)})
+		code, said := writtest.Run(t, Commands, append(args, "--known-findings", fromNotepad, "--known-findings", empty)...)
+		if code != 0 || !strings.Contains(said, "Warning") || !strings.Contains(said, id) {
+			t.Errorf("%s: got exit code %d, want 0 and a warning:\n%s", command[0], code, said)
+		}
 	}
 }

@@ -77,6 +77,9 @@ type reportSummary struct {
 	Alarms int `json:"alarms"`
 	// KnownFrom is when the record begins. It is omitted unless the period begins earlier.
 	KnownFrom time.Time `json:"known_from,omitzero"`
+	// KnownFindings and UnmatchedFindings are those of writ audit verify.
+	KnownFindings     []audit.Finding `json:"known_findings,omitempty"`
+	UnmatchedFindings []string        `json:"unmatched_findings,omitempty"`
 }
 
 func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
@@ -102,6 +105,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		return err
 	}
 
+	a.warnOfUnmatched(r.Audit)
 	if until, err := text.ParseTime(f.until, a.Now().Local()); err == nil && until.Unit > 0 && !r.NextBegan.IsZero() {
 		if next := until.At.Add(until.Unit); r.NextBegan.Before(next) {
 			fmt.Fprintf(a.Err, "Warning: the report ends just before the operations of that very time. To include them, use --until %s\n",
@@ -121,6 +125,9 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		NamedInFile:      r.NamedInFile(),
 		Waiting:          len(r.Waiting),
 		Alarms:           r.Alarms(),
+
+		KnownFindings:     r.Audit.KnownFindings,
+		UnmatchedFindings: r.Audit.UnmatchedFindings,
 	}
 	if r.BeginsBeforeRecord() {
 		s.KnownFrom = r.First.UTC()

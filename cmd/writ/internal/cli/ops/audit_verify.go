@@ -39,6 +39,10 @@ With --today it also checks which past operations a policy would have allowed.
 Policies aren't signed. List the policy files that you know with --known-policy; every other
 policy on record is then a finding, except for the empty one that packages install.
 
+Some findings, such as a late call, have an id. Once you have reviewed one, put its id and your note
+on a line of a file, and pass that with --known-findings. It is still listed, but no longer makes
+the ledger unsound.
+
 Each instance records the changes that pass its own gateway. Add those of others with --changes.
 
 The exit code is 0 if the ledger is sound, 10 if something is wrong, and 1 if it could not be read
@@ -85,6 +89,8 @@ func (a *app) auditVerify(cmd *cobra.Command, f *auditVerifyFlags) error {
 	if f.store == "" && f.export == "" && !a.JSON { // programs rely on "export", which is what the service sends
 		r.Source = "running service"
 	}
+
+	a.warnOfUnmatched(r)
 
 	// The check may have taken hours, so try both outputs even if one fails.
 	err = errors.Join(err, a.showReport(r), writeReportPage(f.html, r))

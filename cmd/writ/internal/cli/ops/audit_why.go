@@ -128,7 +128,7 @@ func (a *app) showWhy(s whyAnswer, given string) error {
 
 // leadingWarning returns why people can't rely on the answer; empty if they can.
 func (s whyAnswer) leadingWarning() string {
-	if s.Warning == "" && s.Order != nil && len(s.Order.Findings) > 0 {
+	if s.Warning == "" && s.Order != nil && slices.ContainsFunc(s.Order.Findings, audit.Finding.CastsDoubt) {
 		return "the record is NOT SOUND, so this story may be wrong or incomplete. The findings follow it"
 	}
 	return s.Warning
@@ -323,9 +323,9 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	s.Candidates = audit.CandidatesIn(s.Guests)
 	s.RefusedWrits = refusals.newestOf(audit.VMIDsOf(guest, s.Guests))
 
-	if !report.Sound {
+	s.damaged = s.damaged || slices.ContainsFunc(report.Findings, s.isAffectedBy)
+	if report.CastsDoubt() {
 		s.Warning = "the record is NOT SOUND, so this answer may be wrong or incomplete. To list the findings, run writ audit verify"
-		s.damaged = s.damaged || slices.ContainsFunc(report.Findings, s.isAffectedBy)
 	} else if len(s.Candidates) == 1 && f.canReadTwice() {
 		s.explainOnlyOrder(cmd.Context(), record.Excerpt(src.source.LedgerID(), s.Candidates[0].Nonce))
 	}
