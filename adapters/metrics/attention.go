@@ -23,6 +23,9 @@ func (list attentionList) Collect(ch chan<- prometheus.Metric) {
 		counts[e.Kind]++
 	}
 	for _, kind := range attention.Kinds() {
+		if kind == attention.Advice {
+			continue // the released alert rule fires for every kind that it doesn't know
+		}
 		ch <- prometheus.MustNewConstMetric(descAttention, prometheus.GaugeValue, counts[kind], string(kind))
 	}
 }

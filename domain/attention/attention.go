@@ -46,6 +46,7 @@ const (
 	KeyEnds     Kind = "key-ends"    // an approver's last key expires
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 	Building    Kind = "building"    // a view is being built
+	Advice      Kind = "advice"      // about what a site may be unable to change
 
 	OtherInstance Kind = "instance" // is gone or broken, or differs from this one
 )
@@ -55,7 +56,7 @@ func Kinds() []Kind {
 	return []Kind{
 		Ledger, Halted, Node, Host, Quorum, NotReady, Access, Outcome, LateCall, Damaged, Bypassed, Certificate, Approvers, Policy, Notices,
 		Background, OtherInstance, Frozen, Tool, Token, KeyEnds, Storage, Protected, Stuck, Overdue, Leftover, Unknown, Building, OrderEnds,
-		Rehearsal, Standby,
+		Rehearsal, Advice, Standby,
 	}
 }
 
@@ -95,7 +96,7 @@ func (k Kind) Level() Level {
 	switch {
 	case slices.Contains([]Kind{Ledger, Halted, Host, Quorum, NotReady}, k):
 		return Stopped
-	case k == Building || k == OrderEnds || k == Rehearsal || k == Standby:
+	case k == Building || k == OrderEnds || k == Rehearsal || k == Advice || k == Standby:
 		return Suggestion
 	}
 	return Problem

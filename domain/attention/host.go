@@ -61,10 +61,11 @@ func OfRemovedNode(node string) Entry {
 // UnlistedNodes is the subject of the entry of [OfUnlistedNodes].
 const UnlistedNodes = "unlisted"
 
-// OfUnlistedNodes is the entry of members whose addresses aren't configured.
+// OfUnlistedNodes is the entry of members whose addresses aren't configured. A site that lets writ reach only one address
+// can't change that, so it is advice, and sends no notice.
 func OfUnlistedNodes(nodes []string) Entry {
 	return Entry{
-		Kind: Node, Subject: UnlistedNodes, Notify: IfLasting, NeedsHost: true,
+		Kind: Advice, Subject: UnlistedNodes, Notify: Elsewhere, NeedsHost: true,
 		Text:   "host.proxmox.nodes lacks " + brief(strings.Join(nodes, ", ")) + ". Only a listed node can be the fallback if another one is lost",
 		Remedy: "Run sudo writ setup while those nodes are online. Or add their addresses there, and restart the service",
 	}

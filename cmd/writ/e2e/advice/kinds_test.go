@@ -53,7 +53,7 @@ var kindRows = []row{
 		},
 	},
 	{
-		kind: attention.Node, when: "member isn't listed",
+		kind: attention.Advice, when: "member isn't listed",
 		cause: lasting(time.Minute, func(s *site) {
 			s.unlistNode("pve2")
 			s.restart()

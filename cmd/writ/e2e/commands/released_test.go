@@ -361,15 +361,21 @@ const (
 
 // TestUpgrade runs testdata/upgrade/*.txtar: what docs/upgrade.md promises, with the program of
 // the first release as writ-released. The scripts in its folder each also run with the next one.
-// Those in the folder third run with the third. There are the commands of TestServiceScript, and order of TestClassScript.
+// Those in the folder third run with the third, and those in newest with whichever release is the newest. There are the commands of
+// TestServiceScript, and order of TestClassScript.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	slowtest.OnlyInLongRun(t)
 	must(t, requireTools("ssh-keygen"))
-	for release, patterns := range map[string][]string{
+
+	patternsOf := map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
 		beforeAdvice: {"fourteenth/*"}, beforePromptLook: {"fifteenth/*"}, beforeFallback: {"sixteenth/*"},
-	} {
+	}
+	_, newest, _ := strings.Cut(afterLastRelease, "after commit ")
+	patternsOf[newest] = append(patternsOf[newest], "newest/*")
+
+	for release, patterns := range patternsOf {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			released := buildRelease(t, release)

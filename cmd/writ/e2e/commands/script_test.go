@@ -92,10 +92,12 @@ func writCommand(t *testing.T, args ...string) *exec.Cmd {
 //
 // Beside the commands of testscript there are:
 //
-//	cluster [guests]     start a simulated cluster with so many guests (3 if not
+//	cluster [guests [nodes]]
+//	                     start a simulated cluster with those nodes (pve1,pve2 if not
+//	                     said) and so many guests (3 if not
 //	                     said: qemu 100 web-1, qemu 101 db-2, lxc 102 cache-3) and
 //	                     set SIM_URL, SIM_NODES, SIM_TOKEN_ID, SIM_SECRET_FILE, SIM_USER,
-//	                     SIM_PASSWORD_FILE and SIM_CA_FILE
+//	                     SIM_PASSWORD_FILE, SIM_CA_FILE and SIM_FINGERPRINT
 //	jsonenv VAR FILE KEY set an environment variable to a member of a JSON object;
 //	                     FILE may be stdout
 func TestScript(t *testing.T) {
@@ -148,12 +150,16 @@ func scriptCluster(ts *testscript.TestScript, neg bool, args []string) {
 		Listen: "127.0.0.1:0", ListenEach: true, Nodes: []string{"pve1", "pve2"}, Guests: 3, Seed: 1,
 		TaskTime: time.Millisecond, AuthDelay: 10 * time.Millisecond,
 	}
-	if neg || len(args) > 1 {
-		ts.Fatalf("usage: cluster [guests]")
+	if neg || len(args) > 2 {
+		ts.Fatalf("usage: cluster [guests [nodes]]")
 	}
-	if len(args) == 1 {
+	if len(args) > 0 {
 		ts.Check(json.Unmarshal([]byte(args[0]), &f.Guests))
 	}
+	if len(args) > 1 {
+		f.Nodes = strings.Split(args[1], ",")
+	}
+
 	dir := ts.MkAbs("cluster")
 	ts.Check(os.MkdirAll(dir, 0o700))
 	ready, stop, err := f.Start(dir)
@@ -168,6 +174,7 @@ func scriptCluster(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Setenv("SIM_USER", ready.User)
 	ts.Setenv("SIM_PASSWORD_FILE", ready.PasswordFile)
 	ts.Setenv("SIM_CA_FILE", ready.CAFile)
+	ts.Setenv("SIM_FINGERPRINT", ready.Fingerprints["pve1"])
 	// What writ init names for its own ledger is named otherwise there.
 	ts.Setenv("WRIT_HOST_PROXMOX_TOKEN_ID", ready.TokenID)
 	ts.Setenv("WRIT_HOST_PROXMOX_ROLE_PREFIX", proxmox.DefaultRolePrefix)

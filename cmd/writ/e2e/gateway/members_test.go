@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/approvals"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -77,7 +78,10 @@ func TestStatusNamesMemberThatCannotStandIn(t *testing.T) {
 		all := w.Conf.Host.Proxmox.Nodes
 		w.Conf.Host.Proxmox.Nodes = map[string]string{"pve1": all["pve1"], "pve2": all["pve2"]}
 		w.Start()
-		w.wantSaid("status", w.status(), "host.proxmox.nodes lacks pve3", "writ setup")
+		w.wantSaid("status", w.status(), "All is well", "host.proxmox.nodes lacks pve3", "writ setup")
+		if code, said := writtest.Run(t, approvals.Commands, "status", "--url", w.Service.URL); code != 0 {
+			t.Errorf("status ends with %d: %s", code, said)
+		}
 
 		w.Stop()
 		w.Conf.Host.Proxmox.Nodes = all

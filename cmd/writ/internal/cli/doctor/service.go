@@ -16,7 +16,8 @@ func (dr *doctor) checkAttention(ctx context.Context) {
 	own := Diagnosis{Checks: slices.Clone(dr.diagnosis.Checks)}
 	for _, e := range dr.askStatus(ctx).Attention {
 		state, isNews := own.stateOf(attention.Kind(e.Kind))
-		if attention.Kind(e.Kind) == attention.Node && e.Subject == attention.UnlistedNodes {
+		kind := attention.Kind(e.Kind)
+		if e.Subject == attention.UnlistedNodes && (kind == attention.Advice || kind == attention.Node) { // cd86a7cd reports Node
 			// Ops still run. If doctor's own check has passed, the service has yet to read the changed configuration.
 			state, isNews = Warn, !slices.ContainsFunc(own.Checks, func(f Finding) bool { return f.Check == "nodes" })
 		}
