@@ -95,8 +95,11 @@ func TestUploadOnlyReplacesFileThatMayBeDeleted(t *testing.T) {
 			node, name string
 			passes     bool
 		}{
-			{"pve1", "my_os.iso", false}, {"pve1", "my os.iso", false}, {"localhost", "my_os.iso", false},
-			{"pve1", "spare.iso", true}, {"pve1", "new.iso", true},
+			{"pve1", "my_os.iso", false},
+			{"pve1", "my os.iso", false},
+			{"localhost", "my_os.iso", false},
+			{"pve1", "spare.iso", true},
+			{"pve1", "new.iso", true},
 		} {
 			a := alice.upload("/nodes/"+c.node+"/storage/local/upload", c.name)
 			if strings.HasPrefix(a.Status, "200") != c.passes || strings.Contains(a.Status, "qemu/911") == c.passes {
