@@ -76,8 +76,8 @@ func TestConcurrentTokenChanges(t *testing.T) {
 		t.Errorf("tokens of %s, want those of %s", got, want)
 	}
 	left, err := filepath.Glob(filepath.Join(filepath.Dir(path), "*"))
-	if err != nil || len(left) != 2 {
-		t.Errorf("files %v (%v), want the configuration and the tokens alone", left, err)
+	if err != nil || len(left) != 3 {
+		t.Errorf("files %v (%v), want only the configuration, the tokens and their revocations", left, err)
 	}
 }
 

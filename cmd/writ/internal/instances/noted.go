@@ -86,6 +86,15 @@ func Noted(c *config.Config) (all []op.CallerRevoked, err error) {
 	return all, err
 }
 
+// NotedTags returns the tags of the noted revocations that it can read.
+func NotedTags(c *config.Config) (tags []string) {
+	noted, _ := Noted(c) // the service reports the error when it records them
+	for _, e := range noted {
+		tags = append(tags, e.Tag())
+	}
+	return tags
+}
+
 // RecordNoted appends the noted revocations that the ledger lacks. Calls must not be concurrent.
 func RecordNoted(ctx context.Context, store eventstore.Store, noted []op.CallerRevoked) error {
 	known, err := Revocations{}.Read(ctx, store)

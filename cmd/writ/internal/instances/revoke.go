@@ -72,7 +72,7 @@ func RemoveClients(
 	return credentials, publish(ctx, c, c.Serve.ProxmoxClientsFile, revoked, now), nil
 }
 
-// DropRevoked removes the entries that were revoked at other instances from this machine's files. Commands call it before they add
+// DropRevoked removes the entries that were revoked, and that this machine's files still have. Commands call it before they add
 // a caller: a new secret or link would otherwise join the revoked entry of its name, and never work.
 func DropRevoked(ctx context.Context, c *config.Config) error {
 	var revoked Revocations
@@ -85,7 +85,7 @@ func DropRevoked(ctx context.Context, c *config.Config) error {
 		return err
 	})
 
-	_, err := revoked.drop(c)
+	_, err := revoked.WithTags(NotedTags(c)).drop(c)
 	return err
 }
 

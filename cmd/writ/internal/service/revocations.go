@@ -28,12 +28,8 @@ func (r *revocationsWatch) start(ctx context.Context, w *workers) error {
 		return err
 	}
 
-	tags := instances.LostRevocations(r.service.provenance)
-	noted, _ := instances.Noted(r.service.opts.Config) // recordNoted reports the error
-	for _, e := range noted {
-		tags = append(tags, e.Tag())
-	}
-	r.addTags(tags)
+	r.addTags(instances.LostRevocations(r.service.provenance))
+	r.addTags(instances.NotedTags(r.service.opts.Config))
 
 	if r.service.opts.Config.Store.Remote() {
 		w.every(instancesEvery, func(ctx context.Context) {
