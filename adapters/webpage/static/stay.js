@@ -292,8 +292,10 @@ export const earlierDecisions = r => [
     title: `${targetText(r)} ${r.target.guest ? 'waits' : 'belongs to a guest that waits'} for the day of another request`,
     more: 'Keeping the guest won’t bring back what this takes.',
   },
-  r.unknown_requester && r.asked_by !== 'root@pam' && // which needs two signers
-    { title: `writ can’t tell who ${r.requested_by} is`, more: 'If it is you, let a second person approve.' },
+  r.unknown_requester && {
+    title: `writ can’t tell who ${r.requested_by} is`,
+    more: r.asked_by === 'root@pam' ? 'So at least two people must sign.' : 'If it is you, let a second person approve.',
+  },
   r.kept_at && !r.objections?.some(no => no.outcome === 'kept') &&
     { title: 'The guest was kept before', more: `It was to go, and was kept ${momentText(r.kept_at)}.` },
 ].filter(Boolean);

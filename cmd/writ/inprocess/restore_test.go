@@ -31,7 +31,7 @@ func TestRunJobDoesNotSendRootOnlyRestore(t *testing.T) {
 	})
 }
 
-func TestRunJobRestoresBackupWhoseConfigurationTimesOut(t *testing.T) {
+func TestRunJobSparesContainerUntilItsBackupCanBeRead(t *testing.T) {
 	for name, fault := range map[string]cluster.Fault{
 		"in the host": {Kind: cluster.FaultAnswer, Status: 596, Path: archiveConfig, Times: -1},
 		"in writ":     {Kind: cluster.FaultHold, Point: cluster.PointReply, Path: archiveConfig, Times: -1},
@@ -39,8 +39,14 @@ func TestRunJobRestoresBackupWhoseConfigurationTimesOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
 				restore := s.restoreOfContainer(nil)
-				must(s.Sim.Inject(fault))
-				wantExecuted(t, opened.RunJob(t.Context(), restore, s.Sign(restore), inprocess.Send))
+				writ := s.Sign(restore)
+				injected := must(s.Sim.Inject(fault))
+				if got := opened.RunJob(t.Context(), restore, writ, inprocess.Send); got.Executed || got.Err == nil {
+					t.Fatalf("got %+v, want no restore", got)
+				}
+
+				injected.Remove()
+				wantExecuted(t, opened.RunJob(t.Context(), restore, writ, inprocess.Send))
 			})
 		})
 	}

@@ -82,7 +82,7 @@ func TestRestoreDeniesNoSignedFile(t *testing.T) {
 		w.wantOutput(console.ExitRefused, "and can't run", "applied", voided.file)
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", unseen.nonce)
 		w.wantOutput(console.ExitHostFailed, "may have run", "applied", idle.file)
-		w.wantOutput(console.ExitRefused, "writ was restored", "applied", idle.nonce)
+		w.wantOutput(console.ExitHostFailed, "writ was restored", "applied", idle.nonce)
 		w.wantOutput(console.ExitRefused, "may have run", "submit", unseen.file)
 		w.wantOutput(console.ExitRefused, w.at.Service.Audience, "submit", unseen.file)
 		w.wantOutput(console.ExitOK, "writ was restored", "void --reason unwanted", idle.nonce)

@@ -112,9 +112,12 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
 	}
 
-	if r.UnknownRequester && !isNameless(r) && r.AskedBy != request.SharedRoot { // see warnOfNameless; root needs two signers
-		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. "+
-			"If it is you, leave the approval to a second person.", r.RequestedBy))
+	if r.UnknownRequester && !isNameless(r) { // see warnOfNameless
+		advice := "If it is you, leave the approval to a second person."
+		if r.AskedBy == request.SharedRoot {
+			advice = "So at least two people must sign."
+		}
+		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. %s", r.RequestedBy, advice))
 	}
 	if !r.KeptAt.IsZero() && !slices.ContainsFunc(objections, func(no requests.LastNo) bool { return no.Outcome == kept }) {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
