@@ -2,7 +2,7 @@
 
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
-import { effectOn, freezeNote, readFreeze } from '../frozen.js';
+import { freezeNote, readFreeze } from '../frozen.js';
 import { isMoving, keeper, readBin, requester, stayNote } from '../stay.js';
 import { dayText, time, withReadersTimes } from '../time.js';
 import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
@@ -55,7 +55,8 @@ export async function show(place, [number, id], context) {
         keep.said(),
         again.said(),
         stay && stayNote(stay, keep.button(stay), again.button(stay)),
-        stay && freezeNote(freeze, stay.hurry || stay.at_once ? 'The freeze doesn’t stop “Destroy now”.' : effectOn([{ set_aside: true }])),
+        stay && freezeNote(freeze,
+          stay.hurry || stay.at_once ? 'The freeze doesn’t stop “Destroy now”.' : 'The guest stays until the freeze ends.'),
         requests.map(r => note(r, me)),
         guest?.traffic?.length > 1 && traffic(guest),
         element('section', { key: 'history' }, element('h2', {}, 'History'),

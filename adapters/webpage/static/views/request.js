@@ -40,6 +40,7 @@ export async function show(place, [nonce], context) {
   const keep = keeper(context, draw, look), again = requester(context, draw), repeat = repeatNote(context, draw, look, declining);
   const answers = decliner(draw, decline, declining);
   let request, policy, next = [], before, guest, plan, stay, freeze;
+  let answered = 0; // counts the service's answers to the reader's changes
 
   await context.follow(look);
   askHost();
@@ -69,12 +70,13 @@ export async function show(place, [nonce], context) {
       if (problem.status === 403) return undefined; // callers that only request need no policy
       throw problem;
     };
+    const answeredBefore = answered;
     const [now, rules, open, bin, frozen] = await Promise.all([
       get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'),
       order.signed?.set_aside && readBin(context), readFreeze(context),
     ]);
     if (!same(fromBase64(now.document), order.payload)) order.refused = 'The service shows another request than a moment ago.';
-    request = asSigned(now, order);
+    if (answered === answeredBefore) request = asSigned(now, order); // or it would show the time before the change
     policy = rules;
     freeze = frozen;
     stay = bin?.guests.find(g => g.nonce === nonce);
@@ -216,7 +218,7 @@ export async function show(place, [nonce], context) {
       state.signature ??= await sign(orders, order.payload, passkeys, context.signal);
       state.busy = 'Sending your approval…';
       draw();
-      request = asSigned(await post(`${path}/signatures`, state.signature), order);
+      takeAnswer(await post(`${path}/signatures`, state.signature));
       state.said = 'Your approval is on record.';
     }, () => request.approvals.some(a => a.key === state.signature?.key) ? 'Your approval is on record.' : '');
   }
@@ -229,10 +231,15 @@ export async function show(place, [nonce], context) {
         if (!context.signal.aborted) draw();
       });
       const declined = await insist(`${path}/withdraw`, { reason });
-      request = asSigned(declined, order);
+      takeAnswer(declined);
       state.said = rotationWarning([declined]);
     }, () => isDeclined() ? 'It is declined.' : '');
     return isAnswered || isDeclined();
+  }
+
+  function takeAnswer(answer) {
+    request = asSigned(answer, order);
+    answered++;
   }
 
   // act does one thing at a time. If the answer was lost, it looks how the request stands; `done`

@@ -102,6 +102,22 @@ func TestMessagesEndWithTheirCause(t *testing.T) {
 		bob.seesNo("Keep it again")
 	})
 
+	s.part("a keep while the host is down", func(t *testing.T) {
+		s.removes(alice, 202, "ci-202")
+		bob.open("/#/bin")
+		bob.sees("None")
+		outage := s.failReads("/nodes/pve1/qemu/202/config")
+		bob.clicks("Keep it")
+		bob.sees("still has the marks")
+
+		outage.Remove()
+		if status := alice.posts("/v1/bin/qemu/202/keep", `{"reason": "so that writ tries again at once"}`); status != 200 {
+			t.Fatalf("the second keep got status %d", status)
+		}
+		bob.sees("ci-202 was kept")
+		bob.seesNo("still has the marks")
+	})
+
 	s.part("a decline that doesn't arrive", func(*testing.T) {
 		const reason = "ask 👨\u200d💻 1\ufe0f\u20e3 first"
 		address := "#/request/" + s.removes(alice, 201, "ci-201")
