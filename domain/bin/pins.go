@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/looplab/fsm"
@@ -89,19 +90,34 @@ const (
 	PinsSet     PinState = "pinned"
 )
 
-func pinTransition(from PinState, typ string) (PinState, error) {
+// pinTable caches all transitions, by state and type of event.
+var pinTable = sync.OnceValue(func() map[PinState]map[string]PinState {
 	none, pending, set := string(PinsNone), string(PinsPending), string(PinsSet)
-	m := fsm.NewFSM(string(from), fsm.Events{
+	events := fsm.Events{
 		{Name: TypePinningBegan, Src: []string{none, pending, set}, Dst: pending},
 		{Name: TypePinned, Src: []string{none, pending, set}, Dst: set},
 		{Name: TypeUnpinned, Src: []string{pending, set}, Dst: none},
-	}, nil)
+	}
 
-	err := m.Event(context.Background(), typ) //nolint:forbidigo // see table
-	if _, stays := errors.AsType[fsm.NoTransitionError](err); err != nil && !stays {
+	all := map[PinState]map[string]PinState{PinsNone: {}, PinsPending: {}, PinsSet: {}}
+	for from, next := range all {
+		for _, e := range events {
+			m := fsm.NewFSM(string(from), events, nil)
+			err := m.Event(context.Background(), e.Name) //nolint:forbidigo // see table
+			if _, stays := errors.AsType[fsm.NoTransitionError](err); err == nil || stays {
+				next[e.Name] = PinState(m.Current())
+			}
+		}
+	}
+	return all
+})
+
+func pinTransition(from PinState, typ string) (PinState, error) {
+	to, ok := pinTable()[from][typ]
+	if !ok {
 		return from, fmt.Errorf("%s is not allowed when the guest's backups are %s", typ, from)
 	}
-	return PinState(m.Current()), nil
+	return to, nil
 }
 
 // Pins is what the ledger says about the pins of one VMID.
@@ -111,6 +127,11 @@ type Pins struct {
 	At       time.Time
 	Places   []host.BackupPlace
 	Risk     string
+}
+
+// Covers reports whether the record names this storage.
+func (p Pins) Covers(storage string) bool {
+	return slices.ContainsFunc(p.Places, func(at host.BackupPlace) bool { return at.Storage == storage })
 }
 
 // A PinRecord is the folded PinStream. Copies never change. The zero value is that of an empty stream.

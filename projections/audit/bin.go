@@ -9,7 +9,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -141,8 +140,7 @@ func (a *auditor) pinEvent(e *eventstore.Recorded) {
 
 // pinning returns what justifies an op that pins or unpins a backup; nil unless the record names its guest and storage.
 func (a *auditor) pinning(e *op.Started) *signedop.Document {
-	hasBackup := func(at host.BackupPlace) bool { return at.Storage == e.Target.Storage() }
-	if e.SubmittedBy != bin.ByBin || !slices.ContainsFunc(a.bin.pins.Of(e.Target.Owner()).Places, hasBackup) {
+	if e.SubmittedBy != bin.ByBin || !a.bin.pins.Of(e.Target.Owner()).Covers(e.Target.Storage()) {
 		return nil
 	}
 	return &signedop.Document{Class: op.GuestDestroy}

@@ -191,25 +191,12 @@ func (x *executor) send(
 	d := x.driver.On(t.Target)
 	announced := t.Announced
 
-	if d.Prepare != nil {
-		if err := d.Prepare(ctx, h, t, as); err != nil {
-			if p != nil {
-				p.discard(ctx)
-			}
-			return "", err
+	m, err := x.readyMutation(ctx, t, as)
+	if err != nil {
+		if p != nil {
+			p.discard(ctx)
 		}
-	}
-
-	m := d.Mutation(t)
-	if d.Complete != nil {
-		var err error
-		m.Request, err = d.Complete(host.WithLook(ctx, t.recheck), h.Cluster, t)
-		if err != nil {
-			if p != nil {
-				p.discard(ctx)
-			}
-			return "", host.Definite(fmt.Errorf("complete the request: %w", err))
-		}
+		return "", err
 	}
 
 	// From here until the answer is read, the host may have started the task without anyone here knowing.
@@ -263,6 +250,25 @@ func (x *executor) send(
 	log.Info("the host has started the task", "upid", upid)
 	h.overruleOwnShutdowns(ctx, t, log)
 	return upid, nil
+}
+
+// readyMutation prepares the target, if its class needs that, and returns the complete request.
+func (x *executor) readyMutation(ctx context.Context, t Attempt, as *api.Credential) (m api.Mutation, err error) {
+	d := x.driver.On(t.Target)
+	if d.Prepare != nil {
+		if err := d.Prepare(ctx, x.host, t, as); err != nil {
+			return m, err
+		}
+	}
+
+	m = d.Mutation(t)
+	if d.Complete != nil {
+		m.Request, err = d.Complete(host.WithLook(ctx, t.recheck), x.host.Cluster, t)
+		if err != nil {
+			return m, host.Definite(fmt.Errorf("complete the request: %w", err))
+		}
+	}
+	return m, nil
 }
 
 // deliver sends a mutation, once, and returns the body of the host's answer. An ordinary destroy leaves writ here.
