@@ -21,7 +21,8 @@ const (
 // A Ticket describes an op that wants its turn.
 type Ticket struct {
 	Node string
-	// Lane is equal for ops that the same storage would hold up. A free place goes to the lane that has the fewest.
+	// Lane is equal for ops that the same storage would hold up. A free place goes to the lane that has the fewest, and among
+	// those to the one whose last turn is longest ago. Otherwise a batch with as many lanes as places would keep every newer op out.
 	Lane string
 	// Since orders the ops of a lane. An op that gives its turn back and returns keeps its rank.
 	Since time.Time
@@ -34,7 +35,13 @@ type Queue struct {
 	mu      sync.Mutex
 	waiting []*Turn
 	holders []*Turn
+	served  map[lane]int // the number of each lane's last turn, while ops wait
+	granted int          // counts the turns
 }
+
+type lane struct{ node, name string }
+
+func (t Ticket) lane() lane { return lane{t.Node, t.Lane} }
 
 // A Turn is an op's place, or its wait for one.
 type Turn struct {
@@ -94,6 +101,10 @@ func (t *Turn) End() {
 
 // grant fills the free places. Call it with mu held.
 func (q *Queue) grant() {
+	if len(q.waiting) == 0 || q.served == nil {
+		q.served = make(map[lane]int)
+	}
+
 	for len(q.holders) < Places {
 		eligible := slices.DeleteFunc(slices.Clone(q.waiting), q.isNodeFull)
 		if len(eligible) == 0 {
@@ -103,6 +114,8 @@ func (q *Queue) grant() {
 		next := slices.MinFunc(eligible, q.compare)
 		q.waiting = slices.DeleteFunc(q.waiting, func(t *Turn) bool { return t == next })
 		q.holders = append(q.holders, next)
+		q.granted++
+		q.served[next.ticket.lane()] = q.granted
 		close(next.granted)
 	}
 }
@@ -114,7 +127,11 @@ func (q *Queue) isNodeFull(t *Turn) bool {
 
 // compare sorts the op that is next to the front.
 func (q *Queue) compare(a, b *Turn) int {
-	return cmp.Or(cmp.Compare(q.rank(a.ticket), q.rank(b.ticket)), a.ticket.Since.Compare(b.ticket.Since))
+	return cmp.Or(
+		cmp.Compare(q.rank(a.ticket), q.rank(b.ticket)),
+		cmp.Compare(q.served[a.ticket.lane()], q.served[b.ticket.lane()]),
+		a.ticket.Since.Compare(b.ticket.Since),
+	)
 }
 
 // rank returns how many places an op's lane has, and less than that for an urgent op.
@@ -122,7 +139,7 @@ func (q *Queue) rank(t Ticket) int {
 	if t.Urgent {
 		return -1
 	}
-	return q.count(func(held Ticket) bool { return held.Node == t.Node && held.Lane == t.Lane })
+	return q.count(func(held Ticket) bool { return held.lane() == t.lane() })
 }
 
 func (q *Queue) count(matches func(held Ticket) bool) (n int) {

@@ -3,6 +3,7 @@ package turns_test
 import (
 	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,6 +50,32 @@ func TestFreePlaceGoesToUrgentOpThenEmptiestLaneThenOldest(t *testing.T) {
 		got := []string{<-served, <-served, <-served, <-served}
 		if want := []string{"urgent", "other lane", "oldest", "newer"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestBatchInEveryLaneKeepsNoNewerOpOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var q turns.Queue
+		var held []*turns.Turn
+		for i := range turns.Places - 1 {
+			batch := turns.Ticket{Node: "pve1", Lane: strconv.Itoa(i)}
+			held = append(held, fill(t, &q, 1, batch)...)
+		}
+
+		served := make(chan string, 2)
+		for _, ticket := range []turns.Ticket{{Node: "pve1", Lane: "0"}, {Node: "pve1", Lane: "keep", Since: time.Now()}} {
+			go func() {
+				turn, _ := q.Take(t.Context(), ticket)
+				served <- ticket.Lane
+				turn.End()
+			}()
+		}
+		synctest.Wait()
+		held[0].End()
+
+		if got := []string{<-served, <-served}; got[0] != "keep" {
+			t.Errorf("got %q, want the lane first that has had no turn", got)
 		}
 	})
 }
