@@ -20,6 +20,8 @@ import (
 const (
 	// clockTolerance is how much a clock's present offset may differ from that at the announcement.
 	clockTolerance = 10 * time.Second
+	// clockResolution is how much two readings of a steady clock's offset may differ: each lacks its fraction, and takes time.
+	clockResolution = 2 * time.Second
 	// optionalReadTimeout limits optional reads.
 	optionalReadTimeout = 5 * time.Second
 )
@@ -49,6 +51,10 @@ func (h *Connection) filterFor(ctx context.Context, t Attempt) (inventory.TaskFi
 		tr.Unsure = err.Error()
 	case known:
 		tr.From = min(tr.From, then.Add(-clockTolerance).Unix())
+		// If the clock was set back since, a later task may bear an earlier time.
+		if setBack := then.Sub(t.Announced.At.Add(ahead)); setBack < clockResolution {
+			tr.Reread = then.Unix()
+		}
 	}
 	return tr, nil
 }

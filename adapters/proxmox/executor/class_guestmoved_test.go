@@ -3,6 +3,7 @@ package executor_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -39,6 +40,19 @@ func TestProbeAfterHARecovery(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMigrationBeforeDestroyLeavesNoDoubt(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	r.Guest(pvesim.QEMU)
+	r.Add(r.Sim.MoveGuest(107, "pve2"))
+	r.Add(r.Sim.MoveGuest(107, "pve1"))
+	r.Shift.Add(int64(3 * time.Second))
+
+	o := r.Order(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU))
+	r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: cluster.StageEnd})
+	upid, err := o.Launch(t.Context())
+	o.Settle(upid, err).Want(t, "none", op.EffectDone)
 }
 
 // After a migration to another cluster, only the task shows that the guest wasn't destroyed.

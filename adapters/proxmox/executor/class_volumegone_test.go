@@ -70,6 +70,32 @@ func TestVolumeMigrated(t *testing.T) {
 	})
 }
 
+// Only the attempt's own token shows, by the node's clock, that writ has seen the volume after the move.
+func TestMoveBeforeDeletionLeavesNoDoubt(t *testing.T) {
+	for name, c := range map[string]struct {
+		ownToken bool
+		setBack  time.Duration // of the node's clock, after the launch
+		want     op.Effect
+	}{
+		"with its own token":     {true, 0, op.EffectDone},
+		"with a shared token":    {false, 0, op.EffectUnknown},
+		"the clock was set back": {true, 4 * time.Second, op.EffectUnknown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, c.ownToken)
+			r.Guest(pvesim.QEMU)
+			r.Add(r.Sim.MoveGuest(107, "pve2"))
+			r.Add(r.Sim.MoveGuest(107, "pve1"))
+			r.Shift.Add(int64(3 * time.Second))
+
+			o := r.Orphan()
+			upid, err := o.Launch(t.Context())
+			r.Shift.Add(-int64(c.setBack))
+			o.Settle(upid, err).Want(t, "none", c.want)
+		})
+	}
+}
+
 // An unmounted share lists nothing, but nothing was deleted there.
 func TestVolumeOnUnmountedShare(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)

@@ -37,7 +37,7 @@ func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywher
 	if err != nil {
 		return volumeMove{}, err
 	}
-	search := moveSearch{filter: filter, vmid: vmid, removed: removed}
+	search := moveSearch{filter: filter, since: p.movesCountFrom(filter), vmid: vmid, removed: removed}
 
 	if err := search.readOwnNode(ctx, p.Host.Cluster); err != nil {
 		return volumeMove{}, err
@@ -53,6 +53,7 @@ func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywher
 // A moveSearch searches the nodes' task lists for moves of a guest's volumes.
 type moveSearch struct {
 	filter  inventory.TaskFilter // matches the attempt's own task
+	since   int64                // see movesCountFrom
 	vmid    int
 	removed bool // see findVolumeMove
 
@@ -105,9 +106,28 @@ func (s *moveSearch) noteTask(row inventory.TaskRow, u api.UPID) {
 		if row.End != nil {
 			s.ownEnded = max(s.ownEnded, int64(*row.End))
 		}
-	case slices.Contains(movingTasks, u.Type) && ownerInID(u.ID) == s.vmid && ranSince(row, s.filter.From):
+	case slices.Contains(movingTasks, u.Type) && ownerInID(u.ID) == s.vmid && ranSince(row, s.sinceOn(u.Node)):
 		s.moves = append(s.moves, movingTask{upid: row.UPID, parsed: u})
 	}
+}
+
+// sinceOn returns the time from which moves on a node count. Another node has another clock, so it keeps the tolerance.
+func (s *moveSearch) sinceOn(node string) int64 {
+	if node == s.filter.Node {
+		return s.since
+	}
+	return s.filter.From
+}
+
+// movesCountFrom returns the time, by the clock of the attempt's node, from which a move may explain why the target is gone.
+//
+// If the attempt's task ran, writ had found the target in its place after it read that clock. So a move that had ended by then
+// didn't take it away. Without a task, that read may never have happened.
+func (p *Probe) movesCountFrom(filter inventory.TaskFilter) int64 {
+	if p.ExitStatus == "" {
+		return filter.From
+	}
+	return max(filter.From, filter.Reread)
 }
 
 // result returns the moves that the task lists show or can't rule out.
@@ -167,7 +187,7 @@ func (p *Probe) findMigration(ctx context.Context) (upid string, err error) {
 	}
 	_, err = p.Host.EachTask(ctx, p.Before.Node, tr.From, func(row inventory.TaskRow, u api.UPID) {
 		isMigration := u.Type == "qmigrate" || u.Type == "vzmigrate"
-		if isMigration && u.ID == api.FormatVMID(p.Guest.VMID) && ranSince(row, tr.From) {
+		if isMigration && u.ID == api.FormatVMID(p.Guest.VMID) && ranSince(row, p.movesCountFrom(tr)) {
 			upid = row.UPID
 		}
 	})
