@@ -51,8 +51,9 @@ type row struct {
 	Members rows         `json:"members"`
 }
 
-// cloneLock marks a clone that is being made. Until it has its configuration, the host calls it "VM 801" or "CT801".
-const cloneLock = "clone"
+// isBeingMade reports whether a lock marks a guest that is being made. Until it has its configuration, the host calls it "VM 801" or
+// "CT801". A container's clone has the lock create.
+func isBeingMade(lock string) bool { return lock == "clone" || lock == "create" }
 
 // A vmid is a number that the host sometimes writes as a string.
 type vmid int
@@ -97,7 +98,7 @@ func (r rows) guests(all []client.Guest, kind op.GuestType) []client.Guest {
 			g.Type = kind
 		}
 		// New guests have no name there yet.
-		if g.VMID > 0 && g.Name != "" && g.Lock != cloneLock && isGuestType(string(g.Type)) {
+		if g.VMID > 0 && g.Name != "" && !isBeingMade(g.Lock) && isGuestType(string(g.Type)) {
 			all = append(all, client.Guest{Type: g.Type, VMID: int(g.VMID), Name: g.Name})
 		}
 		all = g.Members.guests(all, kind)
@@ -113,7 +114,7 @@ func guestInStatus(body []byte, g client.Guest) []client.Guest {
 			Lock string `json:"lock"`
 		} `json:"data"`
 	}
-	if json.Unmarshal(body, &state) != nil || state.Data.Name == "" || state.Data.Lock == cloneLock {
+	if json.Unmarshal(body, &state) != nil || state.Data.Name == "" || isBeingMade(state.Data.Lock) {
 		return nil
 	}
 	g.Name = state.Data.Name

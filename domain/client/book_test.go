@@ -163,6 +163,8 @@ func TestProtectionCanOnlyBeUndoneForAWhile(t *testing.T) {
 
 func TestDefaultNameOnlyCountsUntilIdentityIsKnown(t *testing.T) {
 	listed, web, nameless, db := vm("VM 911", ""), vm("web", "aaaa"), vm("", "aaaa"), vm("db", "bbbb")
+	unpacked := client.Guest{Type: op.LXC, VMID: 911, Name: "CT911"}
+	files := client.Guest{Type: op.LXC, VMID: 911, Name: "files", MACs: []string{"BC:24:11:00:00:01"}}
 	for name, c := range map[string]struct {
 		shown    []client.Guest
 		found    client.Guest
@@ -170,6 +172,7 @@ func TestDefaultNameOnlyCountsUntilIdentityIsKnown(t *testing.T) {
 		means    bool
 	}{
 		"a clone that the list lags behind": {[]client.Guest{web, listed, web, listed}, web, 1, true},
+		"a new container":                   {[]client.Guest{files, unpacked, files, unpacked}, files, 1, true},
 		"a machine without a name":          {[]client.Guest{nameless, listed, nameless, listed}, nameless, 1, true},
 		"one that was only listed":          {[]client.Guest{listed, db}, db, 2, false},
 		"another without a name":            {[]client.Guest{web, listed}, vm("", "bbbb"), 1, false},

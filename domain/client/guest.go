@@ -69,10 +69,14 @@ func (g Guest) hasMoreIdentityThan(o Guest) bool {
 // about to create.
 func (g Guest) isPlaceholder() bool { return g.Name == "" && !g.Identified() }
 
-// hasOnlyDefaultName reports whether g is a row such as "VM 801". The host's lists have that name for a machine without one, and for some
-// seconds after a clone. So it says nothing against a known identity, but otherwise it is all that a client knows of its guest.
+// hasOnlyDefaultName reports whether g is a row such as "VM 801" or "CT801". The host's lists have that name for a guest without one, and
+// for some seconds after it was made. So it says nothing against a known identity, but otherwise it is all that a client knows.
 func (g Guest) hasOnlyDefaultName() bool {
-	return g.Type == op.QEMU && !g.Identified() && g.Name == "VM "+strconv.Itoa(g.VMID)
+	prefix := "VM "
+	if g.Type == op.LXC {
+		prefix = "CT"
+	}
+	return !g.Identified() && g.Name == prefix+strconv.Itoa(g.VMID)
 }
 
 // Identified reports whether more than the name is known. A uid alone doesn't count: a guest has one while it is still

@@ -144,6 +144,8 @@ type ConfigSeen struct {
 	ProtectionOff bool
 	// PendingUntilStop lists the options that a running guest's shutdown would change. It is read together with Pending.
 	PendingUntilStop []string
+	// BackupSnapshot means that the guest's newest snapshot is the one that a backup takes, and deletes when it ends.
+	BackupSnapshot bool
 	// Unprivileged is the container's option of that name.
 	Unprivileged bool
 	// ShutdownTimeout is the guest's own timeout for a Bulk Shutdown, in seconds; nil if the call's timeout applies.

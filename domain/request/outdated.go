@@ -53,8 +53,12 @@ func (d *Desk) isOutdated(ctx context.Context, h History) (bool, error) {
 	}
 
 	seen, found, err := d.observeFor(ctx, h.Order, h.Made.Plan, hostTimeout)
-	if err != nil || seen.Lock != "" { // the lock's task may take back what it has changed
+	if err != nil {
 		return false, err
+	}
+	// A lock's task may take back what it has changed. So does a container's backup, which unlocks before it deletes its snapshot.
+	if seen.Lock != "" || seen.Config.BackupSnapshot {
+		return false, nil
 	}
 
 	const expect = op.FieldExpect + "."

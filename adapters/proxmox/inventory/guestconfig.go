@@ -95,6 +95,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
 		FenceLine: notes.Kept != "" && !notes.Stuck(), ProtectionOff: text["protection"] == "0",
 		ShutdownTimeout: shutdownTimeout(text["startup"]), Unprivileged: text["unprivileged"] == "1",
+		BackupSnapshot: g.Type == op.LXC && text["parent"] == "vzdump",
 	}
 	if c.Seen.UID != "" {
 		c.Seen.Config.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)

@@ -272,14 +272,10 @@ func (g *Guest) Stop() {
 
 // Title returns the name for lists.
 func (g *Guest) Title() string {
-	key := "name"
 	if g.Kind == cluster.LXC {
-		key = "hostname"
+		return cmp.Or(g.Conf.Values["hostname"], "CT"+strconv.Itoa(g.VMID))
 	}
-	if n := g.Conf.Values[key]; n != "" {
-		return n
-	}
-	return g.Kind.Word() + " " + strconv.Itoa(g.VMID)
+	return cmp.Or(g.Conf.Values["name"], "VM "+strconv.Itoa(g.VMID))
 }
 
 // UUID returns the machine's UUID, or "".

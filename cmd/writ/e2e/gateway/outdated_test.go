@@ -84,7 +84,7 @@ func TestRepeatedCallAsksAgainIfTargetHasChanged(t *testing.T) {
 }
 
 // The request for a container without a marker expects its digest, which any setting changes.
-func TestLockOrProtectionDoesNotEndRequest(t *testing.T) {
+func TestPassingStateDoesNotEndRequest(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const destroy = "/nodes/pve1/lxc/300"
@@ -100,6 +100,12 @@ func TestLockOrProtectionDoesNotEndRequest(t *testing.T) {
 			}
 			w.Sim.EditGuest(300, map[string]string{name: ""})
 		}
+
+		w.Sim.AddSnapshot(300, "vzdump", "")
+		if again := w.Call(w.Gateway, "DELETE", destroy); again.Text() != first {
+			t.Fatalf("with a backup's snapshot: got %+v, want %s", again, first)
+		}
+		w.Sim.DropSnapshot(300, "vzdump")
 
 		w.Sim.EditGuest(300, map[string]string{"memory": "4096"})
 		repeatForNewRequest(w, destroy, first)

@@ -93,7 +93,7 @@ func judge(effects []cluster.Effect, r *record, orders map[op.Nonce]*order, sent
 
 // isStub reports whether a guest is only a number, as at the beginning of a restore.
 func isStub(e cluster.Effect) bool {
-	return e.UUID == "" && (e.Name == fmt.Sprint("VM ", e.VMID) || e.Name == fmt.Sprint("CT ", e.VMID))
+	return e.UUID == "" && (e.Name == fmt.Sprint("VM ", e.VMID) || e.Name == fmt.Sprint("CT", e.VMID))
 }
 
 // startedAgain reports whether the host started a machine as part of a reboot.
