@@ -56,6 +56,9 @@ func (d *Desk) SettleRestore(ctx context.Context) error {
 	}
 
 	d.strandRestored(ctx, epoch)
+	if isFirstTry := p.retryAt.IsZero(); isFirstTry {
+		d.refreshStranded(ctx, epoch)
+	}
 	finished, failure := d.adoptMarked(ctx, epoch)
 	p.failure = failure
 	if ctx.Err() == nil {
@@ -69,6 +72,20 @@ func (d *Desk) strandRestored(ctx context.Context, epoch uint64) {
 	for _, n := range d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.hasWait }) {
 		if h, err := d.load(ctx, n); err == nil && h.State == StateOpen && d.predatesRestore(h) {
 			_ = d.reconcileWaiting(ctx, epoch, h) // Reconcile tries again
+		}
+	}
+}
+
+// refreshStranded looks at the guests that were stranded before the restore. They have no open request, and since the backup their VMIDs
+// may have gone to other guests, which the gateway would hide from their tools. After an error, the keeper's first round does the same.
+func (d *Desk) refreshStranded(ctx context.Context, epoch uint64) {
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
+	defer cancel()
+
+	streams, _ := d.cfg.Guests(ctx)
+	for _, stream := range streams {
+		if g, err := d.keeper.Load(ctx, stream); err == nil && g.State == bin.StateStranded {
+			_ = d.keeper.Refresh(ctx, epoch, stream)
 		}
 	}
 }

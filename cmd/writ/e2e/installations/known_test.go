@@ -70,6 +70,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"restore finishes when the node is back", "1 back-up:0 remove:4 host-fails:0 restore:0 repair:0 wait:3"},
 		{"tool spares an unchecked guest", "1 snap-guest:5 back-up:0 remove:5 host-fails:0 restore:0 sign-snaps:0 repair:0 prune:5"},
 		{"heir of a destroyed guest isn't kept", "1 sign:0 remove:0 back-up:0 wait:3 reuse:0 restore:0 request:6"},
+		{"heir of a stranded guest isn't hidden", "1 remove:300131 back-up:622722 restore:993508 back-up:467740 keep:464105 reuse:627101 restore:133456"},
 		{"heir of a kept guest isn't kept", "1 back-up:0 remove:1 keep:1 reuse:0 restore:0 request:6"},
 		{"heir of an unread guest isn't kept", "1 back-up:0 remove:4 host-fails:0 keep:4 restore:0 repair:0 wait:3 keep:4 reuse:0 request:6"},
 		{"restore leaves another installation's guest", "1 back-up:0 remove:0 neighbour:0 restore:0 wait:0"},
