@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/writ-pve/writ/domain/bin/keeper"
 )
 
@@ -13,6 +15,18 @@ const RespondAsync = "respond-async"
 // A Preference is part of the input of each route that can keep a guest.
 type Preference struct {
 	Prefer string `header:"Prefer" example:"respond-async" doc:"respond-async answers as soon as the cancellation is on record."`
+}
+
+// Resolve implements huma.Resolver. Several lines count as one list, but huma only reads the first.
+func (p *Preference) Resolve(ctx huma.Context) []error {
+	var lines []string
+	ctx.EachHeader(func(name, value string) {
+		if strings.EqualFold(name, "Prefer") {
+			lines = append(lines, value)
+		}
+	})
+	p.Prefer = strings.Join(lines, ",")
+	return nil
 }
 
 // Apply returns the context for the cancellation. It ignores unknown preferences, as the RFC demands.

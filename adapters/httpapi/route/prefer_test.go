@@ -1,11 +1,33 @@
 package route_test
 
 import (
+	"context"
+	"net/http"
+	"net/http/httptest"
 	"testing"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/humatest"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 )
+
+func TestPreferReadsEveryLine(t *testing.T) {
+	_, api := humatest.New(t)
+	var recordOnly bool
+	huma.Post(api, "/keep", func(ctx context.Context, in *struct{ route.Preference }) (*struct{}, error) {
+		recordOnly = keeper.IsRecordOnly(in.Apply(ctx))
+		return &struct{}{}, nil
+	})
+
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/keep", nil)
+	r.Header["Prefer"] = []string{"return=minimal", "respond-async"}
+	api.Adapter().ServeHTTP(httptest.NewRecorder(), r)
+	if !recordOnly {
+		t.Error("the second line was ignored")
+	}
+}
 
 func TestPreferFindsRespondAsyncAmongOtherPreferences(t *testing.T) {
 	for header, want := range map[string]bool{
