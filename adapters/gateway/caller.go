@@ -125,6 +125,14 @@ func (c *Callers) holdsAll(ctx context.Context, who credential, needs []need) er
 			}
 			continue
 		}
+		if n.waysBefore9 != nil {
+			switch old, err := c.isBefore9(ctx, who); {
+			case err != nil:
+				return err
+			case old:
+				n.ways = n.waysBefore9
+			}
+		}
 		if err := c.holdsAny(ctx, who, n, held); err != nil {
 			return err
 		}

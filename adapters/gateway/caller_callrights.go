@@ -46,9 +46,9 @@ func callNeeds(in op.Intent) ([]need, error) {
 	case c.Topic == class.Restart:
 		return guests("VM.Migrate"), nil
 	case c.Topic == class.ReplicationRemoval:
-		n := needAny("/storage", "Datastore.Allocate") // Proxmox VE 8 has no VM.Replicate
+		n := need{waysBefore9: needAny("/storage", "Datastore.Allocate").ways}
 		for _, guest := range guests("VM.Replicate") {
-			n.ways = append(guest.ways, n.ways...)
+			n.ways = append(n.ways, guest.ways...)
 		}
 		return []need{n}, nil
 	case c.StopsNode():

@@ -91,6 +91,24 @@ func (c *Callers) checkCredential(ctx context.Context, who credential, write boo
 	return nil
 }
 
+// isBefore9 reports whether the node that gets the calls runs Proxmox VE 8, the oldest version that writ supports.
+func (c *Callers) isBefore9(ctx context.Context, who credential) (bool, error) {
+	got, err := c.sendAs(ctx, who, http.MethodGet, "/version")
+	if err != nil {
+		return false, err
+	}
+
+	var answer struct {
+		Data struct {
+			Version string `json:"version"`
+		} `json:"data"`
+	}
+	if got.status != http.StatusOK || json.Unmarshal(got.body, &answer) != nil {
+		return false, fmt.Errorf("can't read the host's version: it answered %q", got)
+	}
+	return strings.HasPrefix(answer.Data.Version, "8."), nil
+}
+
 // privilegesOf returns the privileges that a credential has on an object, as the host computes them.
 func (c *Callers) privilegesOf(ctx context.Context, who credential, object string) (map[string]bool, error) {
 	got, err := c.sendAs(ctx, who, http.MethodGet, "/access/permissions?path="+url.QueryEscape(object))

@@ -23,8 +23,9 @@ func (r right) String() string { return r.object + ", " + strings.Join(r.privile
 
 // A need is met by any of its ways. A way takes all its rights.
 type need struct {
-	ways     [][]right
-	onlyRoot bool
+	ways        [][]right
+	waysBefore9 [][]right // replace ways on Proxmox VE 8, if there are any
+	onlyRoot    bool
 }
 
 // String formats the rights as the host does when it refuses.

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
@@ -304,6 +305,27 @@ func hostCall(method, path, form string, t op.Target) orderCall {
 	return orderCall{method, path, form, op.Intent{Class: op.HostCall, Target: t, Params: op.Params{Call: method + " " + path, Form: form}}}
 }
 
+func TestStorageRightRemovesReplicationOnlyBeforeVersion9(t *testing.T) {
+	calls := orderCalls()
+	c := calls[slices.IndexFunc(calls, func(c orderCall) bool { return strings.Contains(c.path, "replication") })]
+	l := newLab(t)
+	l.sim.AddRole("Storages", "Datastore.Allocate")
+	l.sim.Grant("/storage", "tf@pve!ci", "Storages", true)
+	l.sim.Grant("/storage", "tf@pve", "Storages", true)
+
+	for release, want := range map[string]bool{"8.4.1": true, "9.2.1": false} {
+		if _, err := l.sim.Inject(cluster.Fault{
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/version", Status: 200, Body: `{"data":{"version":"` + release + `"}}`,
+		}); err != nil {
+			t.Fatal(err)
+		}
+		err := l.callers.May(t.Context(), request(c.method, "/", "Authorization", good), call.Call{Method: c.method, Path: c.path}, c.in)
+		if (err == nil) != want {
+			t.Errorf("version %s: got %v", release, err)
+		}
+	}
+}
+
 // The gateway requires exactly the privileges that the host requires.
 func TestMayRequiresHostsPrivileges(t *testing.T) {
 	slowtest.OnlyInCI(t)
@@ -320,9 +342,6 @@ func TestMayRequiresHostsPrivileges(t *testing.T) {
 			"Datastore.AllocateSpace VM.Allocate", "VM.Allocate Datastore.AllocateSpace Datastore.Allocate",
 			"VM.Allocate VM.Backup Datastore.AllocateSpace", "VM.Config.Options", "Sys.PowerMgmt", "VM.Replicate", "Sys.Console",
 		} {
-			if strings.Contains(c.path, "replication") && slices.Contains(strings.Fields(granted), "Datastore.Allocate") {
-				continue // enough for Proxmox VE 8, but not for the simulated version
-			}
 			l := newLab(t)
 			for _, vmid := range []int{911, 912} {
 				kind := map[int]pvesim.Kind{911: pvesim.QEMU, 912: pvesim.LXC}[vmid]

@@ -3,9 +3,11 @@ package gateway
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
@@ -21,7 +23,7 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 		return v, false
 	}
 	if v.Depends == nil {
-		return v, true
+		return g.spareSelf(w, r, c, v)
 	}
 	who, ok := g.identify(w, r, c)
 	if !ok {
@@ -34,8 +36,34 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 		ReplyError(w, c.Format, no.Status, no.Text, nil)
 	case err != nil:
 		replyNotDone(w, c, "writ can't see what this call changes", err)
+	default:
+		return g.spareSelf(w, r, c, v)
 	}
-	return v, err == nil
+	return v, false
+}
+
+// spareSelf turns a verdict into a refusal if the call would pause or suspend a guest that writ runs in: nobody could resume it through
+// the gateway. Only callers with a right to such a call learn which guest that is. It returns false if it has answered.
+func (g *Gateway) spareSelf(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict) (call.Verdict, bool) {
+	if !slices.Contains(g.cfg.Self, v.Suspends) {
+		return v, true
+	}
+
+	const isSelf = "%d is the guest that writ itself runs in: "
+	if v.Kind == call.Refused { // admit has checked the rights to the bulk action
+		v.Why = fmt.Sprintf(isSelf+"deselect it", v.Suspends)
+		return v, true
+	}
+
+	maySuspend := needOnGuest(v.Suspends, "VM.PowerMgmt")
+	if strings.Contains(v.Row.Path, "/agent") {
+		maySuspend = needOnGuest(v.Suspends, "VM.PowerMgmt", "VM.GuestAgent.Unrestricted", "VM.Monitor")
+	}
+	if err := g.cfg.Callers.meets(r.Context(), r, maySuspend); err != nil {
+		refuseCaller(w, c, err)
+		return v, false
+	}
+	return call.Verdict{Row: v.Row, Kind: call.Refused, Why: fmt.Sprintf(isSelf+"do it by hand, with writ stopped", v.Suspends)}, true
 }
 
 // A BackupReader reads backups and their retention as the service: callers can change jobs for guests that they can't see.

@@ -42,11 +42,7 @@ func readOld(ctx context.Context, s changeReader, c op.Call) (digest string, err
 		}
 		return now["digest"], err
 	case c.Topic == class.VMIDReuse:
-		now, err = readSettings(ctx, s, c.At)
-		if option, shown := now["next-id"]; shown {
-			c.Old.Set("next-id", option)
-		}
-		return "", err
+		return "", readNextID(ctx, s, c)
 	case c.Topic == class.ReplicationRemoval && t.Guest != nil:
 		return readDrives(ctx, s, c)
 	case c.Topic == class.ReplicationRemoval:
@@ -79,6 +75,30 @@ func readOld(ctx context.Context, s changeReader, c op.Call) (digest string, err
 		c.Old.Set(op.OldRetention, retention)
 	}
 	return "", err
+}
+
+// readNextID is readOld for the option next-id. The host hides it without an error from those who lack Sys.Audit, which may be the
+// caller or the service (pve-manager Cluster.pm#get_options).
+func readNextID(ctx context.Context, s changeReader, c op.Call) error {
+	for _, reader := range []dataReader{s.caller, serviceReader{s.g}} {
+		now, err := readSettings(ctx, reader, c.At)
+		if err != nil && !isForbidden(err) {
+			return err
+		}
+		if option, shown := now["next-id"]; shown {
+			c.Old.Set("next-id", option)
+			break
+		}
+	}
+	return nil
+}
+
+// A serviceReader reads as the service.
+type serviceReader struct{ g *Gateway }
+
+// Read implements dataReader.
+func (r serviceReader) Read(ctx context.Context, path, query string, into any) error {
+	return r.g.readAsService(ctx, path, query, into)
 }
 
 // readNamed adds some settings of an object to old.

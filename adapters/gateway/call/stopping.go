@@ -65,6 +65,12 @@ func forNoGuest(h Host) (Verdict, error) {
 	return Verdict{Kind: Passes, Adds: "vms=" + strconv.Itoa(free)}, err
 }
 
+// suspends passes, because the guest loses nothing. It names the guest, which may be the one that writ runs in.
+func suspends(m matched) Verdict {
+	id, _ := strconv.Atoi(m.named["vmid"]) // the host refuses anything but a number
+	return Verdict{Kind: Passes, Suspends: id}
+}
+
 // suspendsMany passes if each machine may be stopped without approval. The host skips containers.
 func suspendsMany(m matched) Verdict {
 	listed, why := m.listedGuests()
@@ -82,7 +88,9 @@ func suspendsMany(m matched) Verdict {
 			}
 			at := op.Target{Node: g.Node, Guest: &op.Guest{Type: g.Type, VMID: g.VMID}}
 			if passes, err := h.MayStop(at); err != nil || !passes {
-				return refuse("guest %d can't be stopped without approval: deselect it, and use its own Pause or Hibernate", g.VMID), err
+				v := refuse("guest %d can't be stopped without approval: deselect it, and use its own Pause or Hibernate", g.VMID)
+				v.Suspends = g.VMID
+				return v, err
 			}
 		}
 		return Verdict{Kind: Passes}, nil

@@ -84,7 +84,10 @@ func TestHiddenOptionsNeedNoApprovalToStayAsTheyAre(t *testing.T) {
 
 		blind.do("PUT", "/cluster/options", "next-id=lower%3D200")
 		w.Sim.SetOption("next-id", "unique=1")
-		blind.asks("PUT", "/cluster/options", "next-id=lower%3D200")
+		r := blind.asks("PUT", "/cluster/options", "next-id=lower%3D200")
+		if old := documentOf(w, r).Params.Old; old != "next-id=unique%3D1" {
+			t.Errorf("people read the old values %q", old)
+		}
 	})
 }
 

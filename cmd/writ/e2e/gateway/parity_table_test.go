@@ -14,6 +14,8 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
@@ -28,7 +30,7 @@ type refusal struct {
 	// states are the only states of the guest in which this may happen; nil for all.
 	states []string
 	// example is a refused call as "METHOD path form", if neither a play nor the table of verdicts has one. Guest 105 is in the
-	// recycle bin, and machine 401 and container 402 are running.
+	// recycle bin, machine 401 and container 402 are running, and writ runs in machine 403.
 	example string
 }
 
@@ -120,6 +122,11 @@ var stopRefusals = []refusal{
 	{
 		call: "Bulk Suspend, if stops need approval", why: "It stops guests", instead: "Use each guest's Hibernate",
 		says: `use its own Pause or Hibernate`, example: "POST /nodes/pve1/suspendall vms=401",
+	},
+	{
+		call: "Pausing or suspending a guest that `writ` runs in, also through its agent", why: "The gateway would stop, too",
+		instead: "Do it at the host, with `writ` stopped",
+		says:    `writ itself runs in`, example: "POST /nodes/pve1/qemu/403/status/suspend todisk=1",
 	},
 	{
 		call: "A shutdown through QEMU's guest agent", why: "It bypasses the approval", instead: "Use Shutdown",
@@ -217,6 +224,11 @@ var nodeRefusals = []refusal{
 		says: `configurations could be lost`,
 	},
 	{
+		call: "A destructive call below `/nodes/localhost`", why: "For the service, `localhost` may be another node than for the caller",
+		instead: "Put the node's name into the path",
+		says:    `replace localhost in the path`, example: "POST /nodes/localhost/qemu/401/status/stop timeout=30",
+	},
+	{
 		call: "`cmd-opts` for a shell", why: "Arguments may be secret", instead: "Type the command in the shell",
 		says: `doesn't record a command's arguments`,
 	},
@@ -293,6 +305,9 @@ func TestManualListsEveryRefusal(t *testing.T) {
 			}
 		}
 		w := servicetest.NewRecyclingWorld(t)
+		w.Conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 403}}
+		w.Stop()
+		w.Start()
 		w.Remove(105)
 		mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 401, Running: true})
 		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 402, Running: true})

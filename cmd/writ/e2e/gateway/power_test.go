@@ -120,6 +120,37 @@ func TestClusterWideShutdownSparesGuestsThatNeedApproval(t *testing.T) {
 	})
 }
 
+func TestOwnGuestIsNeitherPausedNorSuspended(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewSite(t)
+		w.Conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 911}, {Type: op.LXC, VMID: 300}}
+		w.Start()
+		w.Sim.PowerGuest(105, true)
+		w.Sim.PowerGuest(911, true)
+		alice, stranger := pageOf(w, "ui-alice"), pageWithOnly(w, "stranger", "VM.Audit")
+
+		for _, c := range [][2]string{
+			{"qemu/911/status/suspend", ""},
+			{"qemu/911/status/suspend", "todisk=1"},
+			{"qemu/911/agent", "command=suspend-ram"},
+			{"qemu/911/agent/suspend-disk", ""},
+			{"qemu/911/agent/suspend-hybrid", ""},
+			{"qemu/911/agent/suspend-ram", ""},
+			{"lxc/300/status/suspend", ""},
+		} {
+			alice.wantRefused("POST", "/nodes/pve1/"+c[0], c[1], "writ itself runs in")
+			stranger.wantRefused("POST", "/nodes/pve1/"+c[0], c[1], "Permission check failed")
+		}
+		alice.wantRefused("POST", "/nodes/pve1/suspendall", "vms=911", "writ itself runs in: deselect it")
+		if passed := passedChanges(w); len(passed) > 0 {
+			t.Errorf("these calls reached the host: %q", passed)
+		}
+
+		alice.do("POST", "/nodes/pve1/qemu/105/status/suspend", "")
+	})
+}
+
 func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {

@@ -63,6 +63,10 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	if s.opts.Config.Serve.ProxmoxNotes {
 		waiting = g.waitingOn
 	}
+	var self []int
+	for _, guest := range s.opts.Config.Self.Guests {
+		self = append(self, guest.VMID)
+	}
 	return gateway.New(gateway.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher, CarryKeep: s.Desk.CarryKeep,
 		Harmless: &orders.ConditionChecker{
@@ -88,7 +92,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Now:               clock.System{}.Now,
 
 		Backups: s.Host, BulkGuests: s.Host.BulkGuests, Users: s.Host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
-		Policy: s.policyInForce, OwnPorts: g.ownPorts,
+		Policy: s.policyInForce, OwnPorts: g.ownPorts, Self: self,
 		VMIDs:     g.vmids,
 		PeekGuest: g.peekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
 	})
