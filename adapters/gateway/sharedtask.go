@@ -169,15 +169,21 @@ func (s sharedOrders) exit() string {
 	return fmt.Sprintf("%d of %d guests were not shut down", failed, len(s))
 }
 
-// log returns the log of the shared task. It only grows, like that of a single order.
-func (s sharedOrders) log(waitsOf func(t orders.Task) []string) (log []string) {
+// log returns the log of the shared task. It only grows, like that of a single order. An order's first line depends on whether people are
+// asked, so the log stays empty for the moment that writ needs to find that out.
+func (s sharedOrders) log(now time.Time, waitsOf func(t orders.Task) []string) (log []string) {
+	ended := slices.DeleteFunc(slices.Clone(s), isUnfinished)
+	isBeingJudged := func(t orders.Task) bool { return t.Phase == orders.Preparing && !t.IsSlow(now) }
+	if len(ended) == 0 && slices.ContainsFunc(s, isBeingJudged) {
+		return nil
+	}
+
 	for _, t := range s {
 		for _, line := range waitsOf(t) {
 			log = append(log, withTargetName(t, line))
 		}
 	}
 
-	ended := slices.DeleteFunc(slices.Clone(s), isUnfinished)
 	slices.SortStableFunc(ended, func(a, b orders.Task) int { return a.EndAt.Compare(b.EndAt) })
 	for _, t := range ended {
 		log = append(log, withTargetName(t, t.Exit))

@@ -32,8 +32,22 @@ func TestSharedTaskOfPruneReportsEachBackup(t *testing.T) {
 	}
 
 	want := []string{"backup local:b: OK", "backup local:a: declined", "TASK ERROR: " + exit}
-	if got := shared.log(func(orders.Task) []string { return nil }); !slices.Equal(got, want) {
+	if got := shared.log(time.Time{}, func(orders.Task) []string { return nil }); !slices.Equal(got, want) {
 		t.Errorf("got the log %q, want %q", got, want)
+	}
+}
+
+func TestSharedLogWaitsUntilItsOrdersAreJudged(t *testing.T) {
+	order := new(client.Order)
+	order.Intent.Target.Volume, order.At = "local:a", time.Unix(10, 0)
+	shared := sharedOrders{{Order: order, Phase: orders.Waiting}, {Order: order, Phase: orders.Preparing}}
+	firstLine := func(orders.Task) []string { return []string{"first"} }
+
+	if got := shared.log(order.At, firstLine); len(got) > 0 {
+		t.Errorf("at once: got %q", got)
+	}
+	if got := shared.log(order.At.Add(time.Minute), firstLine); len(got) != 2 {
+		t.Errorf("after a minute: got %q", got)
 	}
 }
 

@@ -127,11 +127,11 @@ func mergeRows(ours []taskRow, theirs []json.RawMessage) []any {
 	return append(all, asAny(ours)...)
 }
 
-// compareRows orders tasks as a node does: first the active ones by their start, then the others by their end, each newest first.
+// compareRows orders tasks as a node does: first the active ones, oldest first, and then the others, the last to end first.
 func compareRows(a, b taskRow) int {
 	switch {
 	case a.EndTime == 0 && b.EndTime == 0:
-		return cmp.Compare(b.StartTime, a.StartTime)
+		return cmp.Compare(a.StartTime, b.StartTime)
 	case a.EndTime == 0:
 		return -1
 	case b.EndTime == 0:

@@ -110,7 +110,7 @@ func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]s
 	if err != nil {
 		return nil, err
 	}
-	return g.visibleOrders(r, s).log(func(t orders.Task) []string { //nolint:contextcheck // it is in the request
+	return g.visibleOrders(r, s).log(g.cfg.Now(), func(t orders.Task) []string { //nolint:contextcheck // it is in the request
 		return g.cfg.Orders.WaitLog(r.Context(), t, g.readerOf(r, t))
 	}), nil
 }

@@ -148,6 +148,10 @@ func (dr *drafter) locateTarget(ctx context.Context) (err error) {
 func (dr *drafter) chooseRole() error {
 	spec := dr.spec
 	terms, no := gate.RoleFor(dr.policy, dr.desk.cfg.Identity.Site, dr.intent, dr.facts, spec.Role, dr.by.Requester(), spec.AtOnce)
+	if terms.Role == "" && dr.intent.Target.Guest == nil && !dr.facts.Found { // only the node decides that, and no rule could help
+		return refused(reasonNotThere, "target.node", "the cluster has no node %.64q: check its name, including upper and lower case",
+			dr.intent.Target.Node)
+	}
 	if terms.Role == "" {
 		advice := dr.desk.howToDestroyAtOnce(dr.policy, dr.intent, dr.facts, dr.by, spec)
 		return refused(string(no.Reason), "", "%s", cmp.Or(advice, no.Detail))

@@ -61,12 +61,12 @@ func statusClass(status string) string {
 	}
 }
 
-// rows returns the active rows and then the archive, both from new to old.
+// rows returns the active rows from old to new, and then the archive from new to old.
 func (l *TaskLog) rows(source string) []row {
 	var out []row
 	if source != "archive" {
-		for i := len(l.active) - 1; i >= 0; i-- {
-			if t := l.active[i]; t.Alive && t.listed {
+		for _, t := range l.active {
+			if t.Alive && t.listed {
 				out = append(out, row{t: t})
 			}
 		}

@@ -44,8 +44,15 @@ func (d *Desk) stepsLog(ctx context.Context, t Task, reader Reader) (log []strin
 	case errors.Is(err, request.ErrNotFound): // an op under a standing order needs no request
 	case err != nil:
 		return nil, err
+	case t.recycled && wasApprovedFirst(r):
+		log = d.requestLines(o, r) // its reader has these already
+		r.Approvals = nil
+		result, err := d.recycledLog(ctx, r, reader)
+		return append(log, result...), err
 	case t.recycled:
 		return d.recycledLog(ctx, r, reader)
+	case entersBin(r) && t.Phase != Ended:
+		return nil, nil // recycledLog would replace any line that a tool reads now
 	default:
 		log = d.requestLines(o, r)
 	}
@@ -60,6 +67,17 @@ func (d *Desk) stepsLog(ctx context.Context, t Task, reader Reader) (log []strin
 		log = append(log, LastLine(t.Exit))
 	}
 	return log, nil
+}
+
+// entersBin reports whether a request's guest is on its way into the recycle bin, without having waited for an approval.
+func entersBin(r request.Request) bool {
+	isUnderWay := r.Wait != nil || r.StandingOrder != ""
+	return r.SetAside != "" && !r.AtOnce && isUnderWay && !wasApprovedFirst(r)
+}
+
+// wasApprovedFirst reports whether a request had an approval before its guest was in the recycle bin, as a tool needs for a kept guest.
+func wasApprovedFirst(r request.Request) bool {
+	return len(r.Approvals) > 0 && (r.Since.IsZero() || !r.Approvals[0].At.After(r.Since))
 }
 
 // requestLines returns the lines about an order's request, with its warnings and approvals.

@@ -48,7 +48,7 @@ func newLogSources(t *testing.T) *logSources {
 		store: storetest.NewFaulty(storetest.NewMemory("3f9c2ab41d6e4a70")),
 		task:  Task{Order: &client.Order{Ordered: ordered}, Phase: Running},
 		request: request.Request{
-			Nonce: loggedOrder, SetAside: loggedOrder, Plan: op.Plan{Target: target}, Status: &request.Status{Phase: request.PhaseWaiting},
+			Nonce: loggedOrder, Plan: op.Plan{Target: target}, Status: &request.Status{Phase: request.PhaseWaiting},
 		},
 	}
 }
@@ -98,7 +98,7 @@ func (s *logSources) launch(upid string) {
 // takeOverStay makes a request the order of the guest in the recycle bin.
 func (s *logSources) takeOverStay(n op.Nonce) {
 	s.t.Helper()
-	s.task.recycled = true
+	s.task.recycled, s.request.SetAside = true, loggedOrder
 
 	e := &bin.Replaced{Header: bin.Header{Request: n, At: loggedAt}}
 	e.SetAside = loggedOrder
@@ -134,6 +134,41 @@ func TestLogFailsIfASourceIsUnreadable(t *testing.T) {
 				t.Errorf("got %q, want an error", log)
 			}
 		})
+	}
+}
+
+func TestLogIsEmptyWhileGuestEntersBin(t *testing.T) {
+	s := newLogSources(t)
+	s.task.Phase, s.request.SetAside, s.request.Wait = Waiting, loggedOrder, new(request.Wait)
+	if log, err := s.read(Reader{}); err != nil || len(log) > 0 {
+		t.Errorf("got %q, %v", log, err)
+	}
+
+	s.request.AtOnce = true
+	if log, err := s.read(Reader{}); err != nil || len(log) == 0 || !strings.HasPrefix(log[0], "waiting for approval") {
+		t.Errorf("if it waits for approval: got %q, %v", log, err)
+	}
+}
+
+func TestLogOfRemovalThatNeedsApprovalOnlyGrows(t *testing.T) {
+	s := newLogSources(t)
+	var read []string
+	for i, step := range []func(){
+		func() { s.task.Phase, s.request.SetAside = Waiting, loggedOrder },
+		func() { s.request.Approvals = []request.Approval{{Person: "bob", At: loggedAt}} },
+		func() { s.request.Wait = new(request.Wait) },
+		func() { s.task.Phase, s.task.recycled, s.request.Since = Ended, true, loggedAt.Add(time.Second) },
+	} {
+		step()
+		log, err := s.read(Reader{})
+		if err != nil || len(log) < max(1, len(read)) || !slices.Equal(log[:len(read)], read) {
+			t.Fatalf("step %d: got %q after %q, %v", i, log, read, err)
+		}
+		read = log
+	}
+
+	if all := strings.Join(read, "\n"); !strings.HasPrefix(all, "waiting for approval") || !strings.Contains(all, "is in the recycle bin") {
+		t.Errorf("got %q, want the link first, and then the result", read)
 	}
 }
 

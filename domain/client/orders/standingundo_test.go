@@ -73,7 +73,9 @@ func TestRemovalUnderStandingOrderNeverAsksForApproval(t *testing.T) {
 			if err != nil || task.Phase != orders.Waiting {
 				t.Fatalf("got %+v, %v, want the guest on its way into the recycle bin", task, err)
 			}
-			wantFirstLine(task, "standing order. See "+want.see)
+			if log, err := s.orders.Log(t.Context(), task, orders.Reader{}); err != nil || len(log) > 0 || task.Waits != "" {
+				t.Errorf("got the log %q, %v, and the status %q; want none", log, err, task.Waits)
+			}
 
 			s.Host.HealMarks()
 			for range 5 {

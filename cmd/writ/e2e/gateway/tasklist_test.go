@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -98,6 +99,33 @@ func TestOwnTasksTakeTheirPlaceInPagesOfNodesList(t *testing.T) {
 				if page := want[min(start, len(want)):min(start+limit, len(want))]; !slices.Equal(got, page) || total != len(want) {
 					t.Errorf("%d from %d: got %q of %d, want %q", limit, start, got, total, page)
 				}
+			}
+		}
+	})
+}
+
+func TestActiveTasksAreListedOldestFirst(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		w.Sim.AddSnapshot(911, "clean", "")
+		_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmcreate", Times: 2})
+		sitetest.NoError(t, err)
+		alice := pageOf(w, "alice")
+
+		var want []string
+		for _, c := range [][3]string{
+			{"POST", "/nodes/pve1/qemu", "vmid=300"},
+			{"DELETE", "/nodes/pve1/qemu/911/snapshot/clean", ""},
+			{"POST", "/nodes/pve1/qemu", "vmid=301"},
+		} {
+			want = append(want, alice.call(c[0], c[1], c[2]).Text())
+			clocktest.Pass(time.Minute)
+		}
+
+		for start := range want {
+			if got, _ := listedTasks(alice, fmt.Sprintf("source=active&start=%d&limit=1", start)); !slices.Equal(got, want[start:start+1]) {
+				t.Errorf("row %d: got %q, want %q", start, got, want[start])
 			}
 		}
 	})

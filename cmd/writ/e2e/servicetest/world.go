@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/request"
@@ -195,16 +197,25 @@ func (w *World) Send(r *http.Request) sitetest.Answer {
 	return a
 }
 
-// Prepared waits until an order's request is open or its op has begun. Until then, its task has no log.
+// Prepared waits until an order's request is open or its op has begun. Until then, its task has no log. It doesn't wait for
+// the orders of a shared task.
 func (w *World) Prepared(upid string, get func(path string) string) {
 	w.T.Helper()
 	u, err := gateway.ParseUPID(upid)
-	for err == nil && u.Ours() && strings.Contains(get("/nodes/"+u.Node+"/tasks/"+upid+"/log"), "no content") {
+	hasNoLog := func() bool { return strings.Contains(get("/nodes/"+u.Node+"/tasks/"+upid+"/log"), "no content") }
+	for err == nil && u.Ours() && !u.Shared() && hasNoLog() && !w.entersBin(u) {
 		err = clock.System{}.Wait(w.T.Context(), 5*time.Millisecond)
 	}
 	if err == nil && u.Ours() {
 		w.AwaitListed()
 	}
+}
+
+// entersBin reports whether a task's guest is entering the recycle bin. Meanwhile, the task has no log.
+func (w *World) entersBin(u gateway.UPID) bool {
+	vmid, _ := strconv.Atoi(u.ID)
+	g, err := bin.Load(w.T.Context(), w.Service.Store, bin.GuestStream(vmid))
+	return err == nil && strings.HasSuffix(u.Type, "destroy") && g.State == bin.StateEntering
 }
 
 // AwaitListed waits until lists have all requests that are on record. A task's log shows its request a moment earlier.
