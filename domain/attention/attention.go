@@ -46,7 +46,7 @@ const (
 	KeyEnds     Kind = "key-ends"    // an approver's last key expires
 	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
 	Building    Kind = "building"    // a view is being built
-	Advice      Kind = "advice"      // about what a site may be unable to change
+	Advice      Kind = "advice"      // about what a site may be unable to change, or must only wait for
 
 	OtherInstance Kind = "instance" // is gone or broken, or differs from this one
 )

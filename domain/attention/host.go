@@ -71,6 +71,14 @@ func OfUnlistedNodes(nodes []string) Entry {
 	}
 }
 
+// OfFirstCheckup is the entry of a service whose first check of the host hasn't ended. That can take a while at a healthy site.
+func OfFirstCheckup() Entry {
+	return Entry{
+		Kind: Advice, Subject: "first checkup", Notify: Elsewhere, NeedsHost: true,
+		Text: "The first check of the cluster's nodes and writ's rights is still running", Remedy: "Ask again in a minute",
+	}
+}
+
 // OfBrokenNode is the entry of a node that is online, but on which no op can run.
 func OfBrokenNode(node, problem string) Entry {
 	return Entry{

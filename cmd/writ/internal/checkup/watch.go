@@ -130,8 +130,8 @@ func (w *Watch) Last() (Result, error) {
 	return w.last, w.err
 }
 
-// Fresh returns a result of the last seconds. A node that is off can delay a checkup for long. So once ctx ends, Fresh returns
-// the last result, if there is one.
+// Fresh returns a result of the last seconds. A busy host or a node that is off can delay a checkup for long. So once ctx ends, Fresh
+// returns the last result, or one that says that the first checkup is running. Only the checkup's own timeout is an error.
 func (w *Watch) Fresh(ctx context.Context) (Result, error) {
 	w.mu.Lock()
 	next, hasResult := w.next, !w.began.IsZero()
@@ -150,7 +150,7 @@ func (w *Watch) Fresh(ctx context.Context) (Result, error) {
 	case <-next:
 	case <-ctx.Done():
 		if !hasResult {
-			return Result{}, context.Cause(ctx)
+			return Result{Entries: []attention.Entry{attention.OfFirstCheckup()}}, nil
 		}
 	}
 	return w.Last()

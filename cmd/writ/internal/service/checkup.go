@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -58,7 +57,7 @@ func (l look) lastCheckup(ctx context.Context) (checkup.Result, error) {
 	if !l.askHost {
 		return watch.Last()
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, checkupTimeout, errors.New("no answer in time"))
+	ctx, cancel := context.WithTimeout(ctx, checkupTimeout)
 	defer cancel()
 	return watch.Fresh(ctx)
 }
