@@ -15,12 +15,15 @@ import (
 const (
 	// callsAtOnce is how many calls of a class have their turn for each client and node. The engine runs no more by default.
 	callsAtOnce = 64
+	// callsInCluster is the same for all nodes together, because they share one queue for tokens. It leaves room for the other nodes if
+	// one falls silent.
+	callsInCluster = 2 * callsAtOnce
 	// deletionsAtOnce is how many deletions of backups have their turn on a storage, which handles them one by one. The engine prepares
 	// two at a time, while the others' tasks run.
 	deletionsAtOnce = 4
 )
 
-// A queueKey names a client's own queue, or the queue that all clients share on a storage.
+// A queueKey names a queue. An empty field means that the queue is shared, such as by all clients.
 type queueKey struct {
 	class                 op.Class
 	node, storage, client string
@@ -29,24 +32,28 @@ type queueKey struct {
 // queuesOnStorage doesn't ask whether the order is part of a prune, because the next leader doesn't know that.
 func queuesOnStorage(o *client.Order) bool { return o.Intent.Class == op.BackupDelete }
 
-// queuesOf returns the queues that an order passes. The client's own comes first, so that a prune doesn't hold up other clients.
-func (d *Desk) queuesOf(o *client.Order) (all []chan struct{}) {
+// queuesOf returns the queues that an order passes. The narrower one comes first, so that a prune doesn't hold up other clients, nor a
+// silent node other nodes.
+func (d *Desk) queuesOf(o *client.Order) []chan struct{} {
+	own := queueKey{o.Intent.Class, o.Intent.Target.Node, o.Intent.Target.Storage(), o.Client}
+	if queuesOnStorage(o) {
+		ofStorage := queueKey{class: own.class, node: own.node, storage: own.storage}
+		return []chan struct{}{d.queue(own, deletionsAtOnce), d.queue(ofStorage, deletionsAtOnce)}
+	}
+
+	ofCluster := queueKey{class: own.class, client: own.client}
+	return []chan struct{}{d.queue(own, callsAtOnce), d.queue(ofCluster, callsInCluster)}
+}
+
+// queue returns a queue, which it creates on first use.
+func (d *Desk) queue(key queueKey, places int) chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	names, places := []string{o.Client}, callsAtOnce
-	if queuesOnStorage(o) {
-		names, places = []string{o.Client, ""}, deletionsAtOnce
+	if d.queues[key] == nil {
+		d.queues[key] = make(chan struct{}, places)
 	}
-
-	for _, name := range names {
-		key := queueKey{o.Intent.Class, o.Intent.Target.Node, o.Intent.Target.Storage(), name}
-		if d.queues[key] == nil {
-			d.queues[key] = make(chan struct{}, places)
-		}
-		all = append(all, d.queues[key])
-	}
-	return all
+	return d.queues[key]
 }
 
 // awaitTurn waits until an order may be prepared, and adds that time to the call's limits. It returns false if the desk stops.

@@ -247,17 +247,21 @@ func TestTurnsKeepHostBusy(t *testing.T) {
 
 func TestLongQueueLetsNoOpExpire(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	bubbletest.Run(t, func(t *testing.T) {
-		const guests = 150 // their tokens take longer than an op under a standing order is valid
-		w := newBurstWorld(t)
-		paths := addBatch(w, 300, guests, "local-lvm", "pve1")
-		delayTokens(w, 500*time.Millisecond)
-		calls := watchHost(w)
+	for _, nodes := range []int{1, 4} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				const guests = 160 // their tokens take longer than an op under a standing order is valid
+				w := newBurstWorld(t)
+				paths := addBatch(w, 300, guests, "local-lvm", fourNodes[:nodes]...)
+				delayTokens(w, 425*time.Millisecond)
+				calls := watchHost(w)
 
-		sendDeletes(w, paths)
-		calls.await(guests)
-		wantAllSucceed(w, guests)
-	})
+				sendDeletes(w, paths)
+				calls.await(guests)
+				wantAllSucceed(w, guests)
+			})
+		})
+	}
 }
 
 func TestSilenceDuringBatchDelaysNoOpElsewhere(t *testing.T) {
