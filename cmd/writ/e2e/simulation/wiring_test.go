@@ -27,6 +27,9 @@ var unwired = map[string]string{
 	"AwaitRequests": "no view is built: the list of requests is always ready",
 	"UnfinishedOn":  "it only spares a keep from reading the orders of other guests, which Unfinished lists, too",
 
+	"Pins":        "no backup job prunes here; TestPinsNeedNoPeopleAfterAFault plays pins under faults",
+	"AllUpgraded": "only pins ask for it",
+
 	"PerCaller":        "the default applies",
 	"InAll":            "the default applies",
 	"WaitingPerCaller": "the default applies",
