@@ -18,8 +18,8 @@ const (
 	CallTimeout = 15 * time.Minute
 	// AwaitsTurn is the reason of a call that is only waiting behind others. It chooses how the call is shown, so never reword it.
 	AwaitsTurn = "other deletions on its storage come first"
-	// GaveUpAfterRestart begins the refusal of a call that an earlier leader had accepted, and that no client has waited for since. It
-	// chooses how the call is shown, so never reword it.
+	// GaveUpAfterRestart begins the refusal of a call that an earlier leader had accepted, and that no client has waited for since. A
+	// view finds dropped calls by it, for writ status and a notice, so never reword it.
 	GaveUpAfterRestart = "writ gave up on this call after a restart"
 	// maxDelays limits the reasons of one call. Some errors differ with each try, because they name a port or a time.
 	maxDelays = 8
