@@ -65,6 +65,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	e.detector = leader.NewDetector(e.running, leader.DetectorConfig{
 		Detection: cfg.RollbackDetection, Store: cfg.Store, Audience: cfg.Identity.Site.Ledger,
 		Clock: cfg.Clock, Log: cfg.Log, Suspension: e.suspension, SaveTimeout: cfg.AppendTimeout,
+		InDatabase: cfg.Lease > 0, Identity: cfg.Identity,
 	})
 	// All appends from here on advance the high-water mark.
 	cfg.Store = e.detector.Watch(cfg.Store)
@@ -83,7 +84,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	e.jobs.Go(func() {
 		e.elector.Run(
 			e.recovery.run,
-			func(t *leader.Term) { e.detector.CheckHost(t.Context(), t.SetHostAsked) },
+			e.elector.CheckHost,
 			e.recovery.sweepTokens,
 		)
 	})

@@ -50,6 +50,8 @@ func (e *Elector) ObstacleToSending(epoch uint64) op.Obstacle {
 // it, or another copy of the ledger is in use, which stops launching for good. Launching also stops until the
 // ledger shows which of them it was.
 func (e *Elector) ReportOtherCopy(epoch uint64, why error) {
+	e.cfg.Suspension.Suspend(MaybeOtherCopy, expectedError{fmt.Errorf("%w; checking whether another instance has taken over", why)})
+
 	for pause := e.cfg.Intervals.AppendRetry; !e.suspendUnlessSuperseded(epoch, why); pause = min(2*pause, e.cfg.Intervals.AppendRetryMax) {
 		if e.cfg.Clock.Wait(e.stopping, pause) != nil {
 			return
@@ -85,7 +87,7 @@ func (e *Elector) superseded(epoch uint64) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
 	defer cancel()
 
-	holds := t.Holds(ctx)
+	holds := e.confirmLead(ctx, t)
 	var s *SupersededError
 	if errors.As(holds, &s) {
 		return true, nil

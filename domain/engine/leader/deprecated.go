@@ -74,3 +74,10 @@ func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 	t, obstacle := e.AwaitTermOrObstacle(ctx)
 	return t, obstacle.String()
 }
+
+// CheckHost is like [Elector.CheckHost] until ctx ends, and calls asked after each check.
+//
+// Deprecated: Use [Elector.CheckHost], which doesn't mistake a successor for another copy of the ledger.
+func (d *Detector) CheckHost(ctx context.Context, asked func()) {
+	d.checkHost(ctx, asked, d.proveCurrent)
+}

@@ -10,7 +10,7 @@ import (
 // A standby only takes over after a whole lease without a heartbeat that it has requested. So the leader knows by its own clock how long
 // it certainly leads. That needs no read of the ledger, which a database's former leader could answer with old data.
 
-// renewLease sends a heartbeat if a standby has requested one, and reports whether it has. The lease only starts again if this
+// renewLease sends a heartbeat if a standby may be waiting for one, and reports whether it has. The lease only starts again if this
 // instance still leads afterwards.
 func (e *Elector) renewLease(ctx context.Context, t *Term) (sent bool, _ error) {
 	if e.givesWay(e.cfg.Identity.Instance) {
@@ -18,7 +18,8 @@ func (e *Elector) renewLease(ctx context.Context, t *Term) (sent bool, _ error) 
 	}
 
 	began := e.cfg.Clock.Now()
-	if e.owesHeartbeat(t) {
+	// After a whole lease, a standby may have taken over. An old read would show neither its request nor its takeover.
+	if e.hasLeaseRunOut(t) || e.owesHeartbeat(t) {
 		if err := e.sendHeartbeat(ctx, t, false); err != nil {
 			return false, err
 		}

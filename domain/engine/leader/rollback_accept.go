@@ -65,7 +65,7 @@ func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, er
 //
 // It first supersedes the leader, which uses the old audience.
 func AcceptRollback(ctx context.Context, store eventstore.Store, w MarkStore, agent string, accepted op.RollbackAccepted) error {
-	identity := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "accept-rollback"}
+	identity := journal.Identity{Site: gate.Site{Agent: agent}, Instance: ByAcceptRollback}
 	if _, err := TakeOver(ctx, store, identity, fixedClock(accepted.At)); err != nil {
 		return err
 	}

@@ -20,7 +20,11 @@ type DetectorConfig struct {
 	Clock       journal.Clock
 	Log         *slog.Logger
 	Suspension  *Suspension
-	SaveTimeout time.Duration // of a mark
+	SaveTimeout time.Duration // of a mark, and of an append
+
+	// InDatabase means that a read may come from an old state. The detector then calls ProveCurrent, as Identity.
+	InDatabase bool
+	Identity   journal.Identity
 }
 
 // A Detector suspends launching if the ledger or the clock was set back. Its methods may be called

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,10 +19,14 @@ const (
 	hostBoot = 5 * time.Minute
 )
 
-// CheckHost compares the ledger with the host's credentials, and the clock with the host's, from the
-// beginning of a term until ctx ends. It also saves the mark. asked is called after each check, even if that
-// failed, unless ctx has ended.
-func (d *Detector) CheckHost(ctx context.Context, asked func()) {
+// CheckHost compares the ledger with the host's credentials, and the clock with the host's, during a whole term. It also saves
+// the mark.
+func (e *Elector) CheckHost(t *Term) {
+	e.cfg.Detector.checkHost(t.Context(), t.SetHostAsked, func(ctx context.Context) error { return e.confirmLead(ctx, t) })
+}
+
+// checkHost calls asked after each check, even if that failed, unless ctx has ended. confirm must make later reads current, or fail.
+func (d *Detector) checkHost(ctx context.Context, asked func(), confirm func(context.Context) error) {
 	var due time.Time
 	began := d.cfg.Clock.Now()
 	for first := true; ; {
@@ -29,7 +34,11 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 		now := d.cfg.Clock.Now().Round(0)
 		if !now.Before(due) || due.Sub(now) > max(d.cfg.Every, hostRetry) {
 			due = now.Add(d.cfg.Every)
-			err := d.checkHostOnce(ctx)
+			err := d.checkHostOnce(ctx, confirm)
+			if !first && d.cfg.Suspension.Any(HostNotAsked) { // a suspicion has paused launching, as at the beginning of a term
+				first = true
+				began = now
+			}
 			if err != nil && ctx.Err() != nil {
 				// A canceled check is no reason for an alarm. But if it was the first, this may still be an old
 				// copy: SaveMark must keep the mark, and recovery must not begin, so asked isn't called.
@@ -69,11 +78,11 @@ func hostNotAsked(err error, waited time.Duration) error {
 	return why
 }
 
-func (d *Detector) checkHostOnce(ctx context.Context) error {
+func (d *Detector) checkHostOnce(ctx context.Context, confirm func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 
-	err := errors.Join(d.checkForCopies(ctx), d.CheckClock(ctx))
+	err := errors.Join(d.checkForCopies(ctx, confirm), d.CheckClock(ctx))
 	d.checkRoom(ctx) // last, as it can take long
 	return err
 }
@@ -92,13 +101,16 @@ func (d *Detector) checkRoom(ctx context.Context) {
 	d.cfg.Suspension.resume(HostFull)
 }
 
-func (d *Detector) checkForCopies(ctx context.Context) error {
+func (d *Detector) checkForCopies(ctx context.Context, confirm func(context.Context) error) error {
 	if d.cfg.Foreign == nil {
 		return nil
 	}
 
 	began := d.cfg.Clock.Now()
 	foreign, err := d.cfg.Foreign(ctx)
+	if err == nil && len(foreign) > 0 && d.cfg.InDatabase && !d.cfg.Suspension.Any(OtherCopy) {
+		foreign, err = d.searchAgain(ctx, foreign, confirm)
+	}
 	if err != nil {
 		return err
 	}
@@ -119,6 +131,30 @@ func (d *Detector) checkForCopies(ctx context.Context) error {
 	defer d.mu.Unlock()
 	d.askedAt = began
 	return nil
+}
+
+// searchAgain returns the suspects that the ledger also lacks in a current read. It pauses launching, which resumes when a whole check
+// has succeeded, or when this instance steps down. Its successor makes its own comparison.
+func (d *Detector) searchAgain(ctx context.Context, suspects []string, confirm func(context.Context) error) ([]string, error) {
+	if !d.cfg.Suspension.Any(HostNotAsked) {
+		why := errors.New("the host has tokens that a read of the ledger didn't show, so writ is reading the ledger again")
+		d.cfg.Suspension.Suspend(HostNotAsked, expectedError{why})
+	}
+	if err := confirm(ctx); err != nil {
+		return nil, err
+	}
+
+	foreign, err := d.cfg.Foreign(ctx)
+	if err != nil || len(foreign) == 0 {
+		return nil, err
+	}
+
+	// The proof only covers tokens that existed before it. This instance may have hung again since.
+	foreign = slices.DeleteFunc(foreign, func(credential string) bool { return !slices.Contains(suspects, credential) })
+	if len(foreign) == 0 {
+		return nil, errors.New("the host has further tokens that a read of the ledger didn't show")
+	}
+	return foreign, nil
 }
 
 // ComparedWithHost reports whether the ledger was compared with the host's credentials within a time. That includes any time for

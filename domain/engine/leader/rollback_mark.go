@@ -36,20 +36,43 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 
-	provenance, err := ReadProvenance(ctx, d.cfg.Store)
-	var closed *ClosedError
-	switch {
-	case errors.As(err, &closed):
+	if err := d.suspendIfOld(ctx, d.compareOnce); !d.cfg.Suspension.Any(OldLedger) {
+		return err
+	}
+	return nil
+}
+
+// suspendIfOld runs a comparison, and returns its error. It halts launching for good if that shows an old copy. If an old read could
+// explain the result, a second comparison with a current read decides.
+func (d *Detector) suspendIfOld(ctx context.Context, compare func(context.Context) error) error {
+	err := compare(ctx)
+	if old, ok := errors.AsType[*oldLedgerError](err); ok && old.missing && d.cfg.InDatabase {
+		if unproven := d.proveCurrent(ctx); unproven != nil {
+			return unproven
+		}
+		err = compare(ctx)
+	}
+
+	if closed, ok := errors.AsType[*ClosedError](err); ok {
 		d.cfg.Suspension.Suspend(OldLedger, closed)
-		return nil
-	case err != nil:
+	}
+	if old, ok := errors.AsType[*oldLedgerError](err); ok {
+		d.cfg.Suspension.Suspend(OldLedger, old)
+	}
+	return err
+}
+
+func (d *Detector) compareOnce(ctx context.Context) error {
+	provenance, err := ReadProvenance(ctx, d.cfg.Store)
+	if err != nil {
 		return fmt.Errorf("find out what the ledger says about itself: %w", err)
-	case provenance.Audience != d.cfg.Audience:
-		d.cfg.Suspension.Suspend(OldLedger,
-			fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. "+
-				"Start the service again",
-				provenance.Audience, d.cfg.Audience))
-		return nil
+	}
+	if provenance.Audience != d.cfg.Audience {
+		return &oldLedgerError{
+			why: fmt.Sprintf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted",
+				provenance.Audience, d.cfg.Audience),
+			advice: "Start the service again", missing: true,
+		}
 	}
 
 	if d.cfg.HighWater == nil {
@@ -61,11 +84,6 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	}
 
 	found, err := d.readFromMark(ctx, seen, ok)
-	var old *oldLedgerError
-	if errors.As(err, &old) {
-		d.cfg.Suspension.Suspend(OldLedger, old)
-		return nil
-	}
 	if err != nil {
 		return fmt.Errorf("compare the ledger with its high-water mark: %w", err)
 	}
@@ -109,12 +127,21 @@ func CheckMark(ctx context.Context, store eventstore.Store, detection Detection)
 }
 
 // An oldLedgerError says why the ledger may be an old copy.
-type oldLedgerError struct{ why string }
-
-func (o *oldLedgerError) Error() string {
-	return o.why + ". Writs that were spent may be unknown to it. Put the newest copy back; or, if there is none, " +
-		"run writ store accept-rollback, which makes every writ void that was signed so far"
+type oldLedgerError struct {
+	why, advice string
+	missing     bool // the cause may be an event that a read has missed
 }
+
+func (o *oldLedgerError) Error() string { return o.why + ". " + o.advice }
+
+const (
+	adviceForOldCopy = "Writs that were spent may be unknown to it. Put the newest copy back; or, if there is none, " +
+		"run writ store accept-rollback, which makes every writ void that was signed so far"
+
+	// adviceAfterAcceptance is for an instance that has missed a rollback, which people accepted at another one.
+	adviceAfterAcceptance = "Don't accept it again. Stop this instance, copy the policy file from the machine that accepted it, " +
+		"delete what store.high_water and store.views point to, and start the instance"
+)
 
 type ledgerEnd struct {
 	mark Mark
@@ -141,18 +168,20 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 
 	if marked {
 		if seen.Ledger != ledger {
-			return found, &oldLedgerError{fmt.Sprintf("the high-water mark is that of ledger %s, this is ledger %s", seen.Ledger, ledger)}
+			return found, &oldLedgerError{
+				why: fmt.Sprintf("the high-water mark is that of ledger %s, this is ledger %s", seen.Ledger, ledger), advice: adviceForOldCopy,
+			}
 		}
 		// Position 0 marks an empty ledger.
 		if seen.Position > 0 {
 			rec, err := d.cfg.Store.EventFrom(ctx, seen.Position)
 			switch {
 			case errors.Is(err, eventstore.ErrNoEvent):
-				return found, missingEventError(seen)
+				return found, d.explainMissing(ctx, seen)
 			case err != nil:
 				return found, err
 			case rec.Position != seen.Position || rec.ID != seen.Event:
-				return found, missingEventError(seen)
+				return found, d.explainMissing(ctx, seen)
 			}
 			after = eventstore.After(seen.Position)
 		}
@@ -167,17 +196,37 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 			return found, nil
 		}
 		if !marked {
-			return found, &oldLedgerError{"the ledger has events, but no high-water mark of it is kept here: it may be a copy"}
+			return found, &oldLedgerError{
+				why: "the ledger has events, but no high-water mark of it is kept here: it may be a copy", advice: adviceForOldCopy,
+			}
 		}
 		found.include(rec)
 	}
 	return found, nil
 }
 
-func missingEventError(seen Mark) error {
-	return &oldLedgerError{fmt.Sprintf("the ledger does not have the event that was on record at position %d on %s: "+
-		"it is an old copy, or another one",
-		seen.Position, seen.At.UTC().Format(time.RFC3339))}
+// explainMissing returns the error for a ledger that lacks the marked event.
+func (d *Detector) explainMissing(ctx context.Context, seen Mark) error {
+	why := fmt.Sprintf("the ledger does not have the event that was on record at position %d on %s",
+		seen.Position, seen.At.UTC().Format(time.RFC3339))
+
+	// Only the advice depends on these times. The instance halts either way.
+	if d.cfg.Shared {
+		if accepted := lastAcceptance(ctx, d.cfg.Store); accepted.After(seen.At) {
+			why += ", and people have already accepted that rollback on " + accepted.UTC().Format(time.RFC3339)
+			return &oldLedgerError{why: why, advice: adviceAfterAcceptance, missing: true}
+		}
+	}
+	return &oldLedgerError{why: why + ": it is an old copy, or another one", advice: adviceForOldCopy, missing: true}
+}
+
+// lastAcceptance returns when people last accepted a rollback, or the zero time if that isn't known.
+func lastAcceptance(ctx context.Context, store eventstore.Reader) time.Time {
+	var accepted op.RollbackAccepted
+	if head, err := store.Head(ctx, op.LedgerStream); err == nil {
+		_ = op.Unmarshal(head.Data, &accepted) // ReadProvenance reports damage
+	}
+	return accepted.At
 }
 
 // SaveMark saves the mark. A rollback could hide events since the last call, but the host's credentials reveal
@@ -241,11 +290,10 @@ func (d *Detector) replaceMark(ctx context.Context, m, saved, tried Mark) (Mark,
 	if ok && !same(seen, saved) && !same(seen, tried) {
 		// Another process has written the mark. If it isn't from this ledger, this machine may have been
 		// rolled back while it ran.
-		_, err := d.readFromMark(ctx, seen, true)
-		var old *oldLedgerError
-		if errors.As(err, &old) {
-			d.cfg.Suspension.Suspend(OldLedger, old)
-		}
+		err := d.suspendIfOld(ctx, func(ctx context.Context) error {
+			_, err := d.readFromMark(ctx, seen, true)
+			return err
+		})
 		if err != nil {
 			return Mark{}, fmt.Errorf("another process has written it, so it is left as it is: %w", err)
 		}

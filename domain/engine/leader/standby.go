@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -22,12 +23,21 @@ const (
 
 // requestedUpTo returns UpTo of the newest request, or 0 if that isn't for the leader of this epoch.
 func (e *Elector) requestedUpTo(ctx context.Context, epoch uint64) (uint64, error) {
-	newest, found, err := journal.NewAppender(e.cfg.Store, op.StandbyPrefix+e.cfg.Identity.Site.Agent).Head(ctx)
-	var request op.HeartbeatsRequested
-	if found && op.Unmarshal(newest.Data, &request) == nil && request.Epoch == epoch {
-		return request.UpTo, nil
+	request, err := newestRequest(ctx, e.cfg.Store, e.cfg.Identity.Site.Agent)
+	if request.Epoch == epoch {
+		return request.UpTo, err
 	}
 	return 0, err
+}
+
+// newestRequest returns the zero value if there is no request, or if the newest one can't be decoded.
+func newestRequest(ctx context.Context, store eventstore.Store, agent string) (op.HeartbeatsRequested, error) {
+	newest, found, err := journal.NewAppender(store, op.StandbyPrefix+agent).Head(ctx)
+	var request op.HeartbeatsRequested
+	if found && op.Unmarshal(newest.Data, &request) == nil {
+		return request, nil
+	}
+	return op.HeartbeatsRequested{}, err
 }
 
 // requestHeartbeats makes sure that the leader owes further heartbeats. Its silence means nothing otherwise. A repeated or late
@@ -40,7 +50,7 @@ func (e *Elector) requestHeartbeats(last heartbeat) (requested bool, _ error) {
 		return false, err
 	}
 
-	// Nothing may be appended to an old copy, or to a store that the ledger has left.
+	// No instance may lead on an old copy, and nothing may be appended to a store that the ledger has left.
 	if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil {
 		return false, err
 	}
@@ -48,15 +58,20 @@ func (e *Elector) requestHeartbeats(last heartbeat) (requested bool, _ error) {
 		return false, errOldLedger
 	}
 
-	who := e.cfg.Identity
+	// The detector must not see this append. A standby's clock is unchecked, and a time in the future would stop its launches.
+	err := appendRequest(ctx, e.cfg.Detector.cfg.Store, e.cfg.Identity, e.cfg.Clock, last)
+	return err == nil, err
+}
+
+// appendRequest requests the heartbeats that follow the last one.
+func appendRequest(ctx context.Context, store eventstore.Store, who journal.Identity, clock journal.Clock, last heartbeat) error {
 	request := op.HeartbeatsRequested{
-		Agent: who.Site.Agent, Instance: who.Instance, Epoch: last.epoch, UpTo: last.count + heartbeatsPerRequest, At: e.cfg.Clock.Now().UTC(),
+		Agent: who.Site.Agent, Instance: who.Instance, Epoch: last.epoch, UpTo: last.count + heartbeatsPerRequest, At: clock.Now().UTC(),
 	}
 
-	// The detector must not see this append. A standby's clock is unchecked, and a time in the future would stop its launches.
-	stream := journal.NewAppender(e.cfg.Detector.cfg.Store, op.StandbyPrefix+request.Agent)
+	stream := journal.NewAppender(store, op.StandbyPrefix+request.Agent)
 	_, err := stream.Append(ctx, request.Agent, op.TypeHeartbeatsRequested, func(uint64) ([]byte, error) { return op.Marshal(request) })
-	return err == nil, err
+	return err
 }
 
 // owesHeartbeat reports whether a standby may be waiting for a heartbeat. In doubt, one is.

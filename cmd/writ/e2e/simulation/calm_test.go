@@ -32,6 +32,7 @@ func (s *sim) settleDown() {
 		i.skew = 0
 		if p := i.up; p != nil {
 			p.skew, p.storeCut, p.hostCut, p.pausedUntil = 0, now, now, now
+			p.deposed = deposedNode{}
 		} else if !i.coming {
 			s.riseLater(i)
 		}
@@ -42,6 +43,7 @@ func (s *sim) settleDown() {
 	s.run(now.Add(4*time.Minute), nil)
 	patience := 25*time.Minute + 2*s.lease
 	s.run(now.Add(patience), func() bool { return s.leader() != nil && s.rests(ledger) })
+	s.checkNoFalseAlarm()
 	lead := s.leader()
 	if lead == nil {
 		s.wrong("no instance leads, although nothing goes wrong: %v", s.halted())

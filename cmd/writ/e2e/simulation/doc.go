@@ -8,7 +8,7 @@
 //   - Played histories (sim_test.go) only have ops of class guest-destroy. The host and the adapter's
 //     exchanges with it are simulated one by one (host_test.go, executor_test.go, fence_test.go). Only these
 //     histories clone machines, or leave children of killed workers running. Some have a batch that queues for slow tokens
-//     (burst_test.go).
+//     (burst_test.go). A node of the database may answer reads from an old state (deposed_test.go).
 //   - Carried histories (carried_test.go) have ops of every class. The real adapter sends its HTTP requests
 //     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim). The executor of a
 //     program that embeds writ sends some of the announced calls. The usual node is lost and returns, and another
@@ -54,6 +54,7 @@
 //     nothing of the attempt can act any more, and stays true until the end of the history.
 //   - A process sends at most five calls of a batch after the key that signed it was revoked.
 //   - Each claim holds exactly what an authorized person signed.
+//   - No instance halts for another copy of the ledger, unless there is one.
 //   - In each stream, revisions, hash chain, events, attempts and times are in order.
 //
 // In carried histories, the target can also be a snapshot, a volume, a backup or a pool. There, OpSucceeded

@@ -58,6 +58,9 @@ func (s *sim) disturb() {
 		s.figures.Events["processes paused"]++
 		p.pausedUntil = now.Add(s.lasting(3 * time.Minute))
 		s.tell(p.name, "stands still")
+		if k == 6 {
+			s.deposeNodeOf(p)
+		}
 	case k == 7:
 		s.figures.Events["clocks set"]++
 		i.skew = r.within(80*time.Second) - 40*time.Second

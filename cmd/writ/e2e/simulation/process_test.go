@@ -49,6 +49,8 @@ type process struct {
 	clock  func() time.Time // its own, so that the count of reads follows from the seed
 	skew   time.Duration
 
+	deposed deposedNode
+
 	// These are nil unless people request ops.
 	desk           *request.Desk
 	standing       *standing.Desk
@@ -77,7 +79,7 @@ func (p *process) paused(now time.Time) bool { return now.Before(p.pausedUntil) 
 func (p *process) away(k callKind, now time.Time) error {
 	switch k {
 	case writes, reads:
-		if now.Before(p.storeCut) {
+		if now.Before(p.storeCut) || (k == writes && p.hasDeposedNode()) {
 			return errLost
 		}
 	case asks, moves:
@@ -260,7 +262,9 @@ func (p *process) foreign(ctx context.Context) (strange []string, err error) {
 // isForeign reports whether the ledger neither knows a credential, nor has accepted it.
 func (p *process) isForeign(credential string) bool {
 	_, accepted := p.sim.accepted[credential]
-	return !accepted && !p.sim.knows(p.copy, credential)
+	announced, known := p.sim.credentials[fmt.Sprint(p.copy.number, credential)]
+	isMissed := p.hasDeposedNode() && int(announced.Position) > p.deposed.records
+	return !accepted && (!known || isMissed)
 }
 
 func (p *process) hostTime(ctx context.Context) (at time.Time, err error) {

@@ -225,13 +225,13 @@ func (s store) read(ctx context.Context, what string, act func()) error {
 
 func (s store) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
 	return s.seq(ctx, short(stream), func() iter.Seq2[eventstore.Recorded, error] {
-		return s.memory.ReadStream(context.Background(), stream, from)
+		return s.node().ReadStream(context.Background(), stream, from)
 	})
 }
 
 func (s store) ReadAll(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	return s.seq(ctx, "all", func() iter.Seq2[eventstore.Recorded, error] {
-		return s.memory.ReadAll(context.Background(), after, filter)
+		return s.node().ReadAll(context.Background(), after, filter)
 	})
 }
 
@@ -265,7 +265,7 @@ func (s store) seq(
 }
 
 func (s store) Head(ctx context.Context, stream eventstore.StreamID) (head eventstore.Recorded, err error) {
-	act := func() { head, err = s.memory.Head(context.Background(), stream) }
+	act := func() { head, err = s.node().Head(context.Background(), stream) }
 	if s.aside(stream) {
 		if err := s.atOnce(); err != nil {
 			return head, err
@@ -284,14 +284,14 @@ func (s store) Head(ctx context.Context, stream eventstore.StreamID) (head event
 
 func (s store) EventFrom(ctx context.Context, p eventstore.Position) (e eventstore.Recorded, err error) {
 	if err := s.read(ctx, "the event at "+strconv.FormatUint(uint64(p), 10), func() {
-		e, err = s.memory.EventFrom(context.Background(), p)
+		e, err = s.node().EventFrom(context.Background(), p)
 	}); err != nil {
 		return eventstore.Recorded{}, err
 	}
 	return e, err
 }
 
-func (s store) Newest(ctx context.Context) (eventstore.Position, error) { return s.memory.Newest(ctx) }
+func (s store) Newest(ctx context.Context) (eventstore.Position, error) { return s.node().Newest(ctx) }
 
 // Subscribe returns new events each time the scheduler lets it.
 func (s store) Subscribe(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
@@ -299,7 +299,7 @@ func (s store) Subscribe(ctx context.Context, after eventstore.Cursor, filter ev
 		for first := true; ; first = false {
 			var fresh []eventstore.Recorded
 			if err := s.read(ctx, "what is new", func() {
-				for e, err := range s.memory.ReadAll(context.Background(), after, filter) {
+				for e, err := range s.node().ReadAll(context.Background(), after, filter) {
 					if err == nil {
 						fresh = append(fresh, e)
 					}
