@@ -273,6 +273,7 @@ func (o *guestOrder) calledLate(f *GuestFact) {
 func (s *GuestStory) followWait(f *GuestFact) {
 	switch f.Type {
 	case bin.TypeBegan:
+		s.keptByRestore = false
 		if f.InBin {
 			s.enterBin(f)
 		} else if s.Fate != FateUnknown {
@@ -315,8 +316,15 @@ func (s *GuestStory) kept(f *GuestFact) {
 	// A keep first withdraws the guest's order, but people did only one thing.
 	id, by := orderID(f.Order), SafeLine(f.By)
 	s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "withdrawn" && e.Order == id && e.By == by })
-	s.add(f, "kept", f.By, because(s.name()+" "+words, f.Text))
-	if f.Type != bin.TypeKeepCarried {
+
+	// A restore records a lost keep once for each sign of it, and the service then ends the wait in no person's name.
+	isRepeat := s.keptByRestore && f.By == ""
+	s.keptByRestore = isRepeat || f.Type == bin.TypeKeepCarried
+	if !isRepeat {
+		s.add(f, "kept", f.By, because(s.name()+" "+words, f.Text))
+	}
+
+	if !s.keptByRestore { // the record lacks the time of a lost keep
 		words += " at " + toSecond(f.At)
 	}
 	if s.Fate == FateUnknown {

@@ -145,3 +145,41 @@ func TestStoriesReadTheSameAfterJSON(t *testing.T) {
 		t.Errorf("got %v and\n%swant two stories:\n%s", err, &got, &want)
 	}
 }
+
+func TestStoryTellsRestoredKeepOnce(t *testing.T) {
+	guest := op.Guest{Type: op.QEMU, VMID: 105}
+	asked := audit.GuestFact{
+		Type: request.TypeMade, Order: nonce("db"), Name: "db", Identity: &op.Identity{Guest: guest, Name: "db"},
+		Intent: &op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &guest}},
+	}
+	began := audit.GuestFact{Type: bin.TypeBegan, Order: asked.Order, InBin: true}
+	carried := audit.GuestFact{Type: bin.TypeKeepCarried, Name: "db"}
+	stranded := audit.GuestFact{Type: bin.TypeStranded, Order: asked.Order}
+	byService := audit.GuestFact{Type: bin.TypeKept, Order: asked.Order}
+	byAlice := audit.GuestFact{Type: bin.TypeKept, Order: asked.Order, By: "alice"}
+
+	for name, c := range map[string]struct {
+		facts []audit.GuestFact
+		want  int
+	}{
+		"every sign of one keep": {[]audit.GuestFact{asked, began, carried, carried, stranded, byService}, 1},
+		"a person's later keep":  {[]audit.GuestFact{asked, began, carried, stranded, byAlice}, 2},
+		"a keep of a later wait": {[]audit.GuestFact{asked, carried, began, byService}, 2},
+	} {
+		record := audit.NewGuestRecord("105")
+		for i, f := range c.facts {
+			f.VMID, f.At = 105, time.Date(2026, 11, 23, 9, i, 0, 0, time.UTC)
+			record.Add(f)
+		}
+
+		story, keeps := record.Stories()[0], 0
+		for _, e := range story.Entries {
+			if e.Kind == "kept" {
+				keeps++
+			}
+		}
+		if keeps != c.want || story.Fate != audit.FateKept {
+			t.Errorf("%s: got %d keeps and the fate %s, want %d and a kept guest", name, keeps, story.Fate, c.want)
+		}
+	}
+}
