@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -21,40 +20,116 @@ const (
 	defaultLists eventstore.StreamID = "$settings"
 )
 
-// Allow permits an account to read $all, which by default only administrators may. o needs an
-// administrator's credentials. If exclusive is set, all other accounts except administrators lose access
-// to streams whose names don't begin with $, unless the stream has its own access list. Other settings in
-// these lists are kept.
+// An Access says who may use a ledger's database.
+type Access struct {
+	// Account is the service's.
+	Account string
+	// Readers may read $all and the streams, and get no other right.
+	Readers []string
+	// Alone locks all other accounts except administrators out of the streams whose names don't begin with $, unless a stream has
+	// its own access list. Accounts that may read $all can still read them.
+	Alone bool
+}
+
+// Grant permits accounts to read $all, which by default only administrators may. o needs an administrator's credentials. Other
+// settings in the access lists are kept. It returns the access that is then in force.
+func Grant(ctx context.Context, o Options, wanted Access) (Access, error) {
+	s, err := connectWithoutLedger(o)
+	if err != nil {
+		return Access{}, err
+	}
+	defer func() { _ = s.Close() }() // never fails
+
+	got := Access{Account: wanted.Account}
+	err = s.client.change(ctx, allMetadata, "$metadata", func(all fields) error {
+		readers, err := all.addReaders(ownList, append([]string{wanted.Account}, wanted.Readers...)...)
+		got.Readers = without(readers, wanted.Account, administrators)
+		return err
+	})
+	if err != nil {
+		return Access{}, fmt.Errorf("allow %s to read $all: %w", wanted.Account, err)
+	}
+
+	err = s.client.change(ctx, defaultLists, "settings", func(all fields) (err error) {
+		if wanted.Alone {
+			err = all.reserve(wanted.Account, got.Readers)
+		} else if present, _ := all.names(userStreamList, mayRead); present != nil && len(wanted.Readers) > 0 {
+			_, err = all.addReaders(userStreamList, wanted.Readers...) // without such a list, every account reads the streams
+		}
+		got.Alone = all.reserves(wanted.Account)
+		return err
+	})
+	if err != nil {
+		return Access{}, fmt.Errorf("change the access to the streams: %w", err)
+	}
+	return got, nil
+}
+
+// reserve replaces the access list for streams without their own.
+func (f fields) reserve(account string, readers []string) error {
+	list := map[string]any{mayRead: account, "$w": account, "$d": account, "$mr": account, "$mw": account}
+	if len(readers) > 0 {
+		list[mayRead] = append([]string{account}, readers...)
+	}
+	return f.set(userStreamList, list)
+}
+
+// Allow is Grant without readers.
+//
+// Deprecated: Use [Grant].
 func Allow(ctx context.Context, o Options, account string, exclusive bool) error {
+	_, err := Grant(ctx, o, Access{Account: account, Alone: exclusive})
+	return err
+}
+
+// IsUnshared reports whether a database shows no sign of other users: $settings has no access list, that of $all names no other
+// ordinary account, and isForeign is false for every event. o needs an administrator's credentials. It may read the whole database.
+func IsUnshared(ctx context.Context, o Options, own Access, isForeign func(*eventstore.Recorded) bool) (bool, error) {
+	s, err := connectWithoutLedger(o)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = s.Close() }() // never fails
+
+	settings, err := s.readSettings(ctx, defaultLists)
+	if err != nil || settings[userStreamList] != nil || settings[systemList] != nil {
+		return false, err
+	}
+
+	metadata, err := s.readSettings(ctx, allMetadata)
+	if err != nil {
+		return false, err
+	}
+	readers, err := metadata.names(ownList, mayRead)
+	others := without(without(readers, own.Readers...), own.Account, o.Username, administrators)
+	if err != nil || len(others) > 0 {
+		return false, err
+	}
+
+	for e, err := range s.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil || isForeign(&e) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// connectWithoutLedger returns a store for a database that may be empty. It connects with its first call.
+func connectWithoutLedger(o Options) (*Store, error) {
 	t, err := parse(o)
 	if err != nil {
-		return err
-	}
-	c := newClient(t, o.Logger)
-	c.accept = c.checkVersion
-	defer c.close()
-
-	if err := c.change(ctx, allMetadata, "$metadata", func(all fields) error { return all.allow("$acl", account) }); err != nil {
-		return fmt.Errorf("allow %s to read $all: %w", account, err)
-	}
-	if !exclusive {
-		return nil
+		return nil, err
 	}
 
-	if err := c.change(ctx, defaultLists, "settings", func(all fields) error {
-		only, err := json.Marshal(account)
-		if err != nil {
-			return err
-		}
-		list := fields{}
-		for _, right := range []string{"$r", "$w", "$d", "$mr", "$mw"} {
-			list[right] = only
-		}
-		return all.set("$userStreamAcl", list)
-	}); err != nil {
-		return fmt.Errorf("restrict access to %s: %w", account, err)
+	dial := func() *client {
+		c := newClient(t, o.Logger)
+		c.accept = c.checkVersion
+		return c
 	}
-	return nil
+	s := &Store{client: dial(), target: t}
+	s.log = s.client.log
+	s.subscriptionConns.dial = dial
+	return s, nil
 }
 
 // HasProjections reports whether system projections have linked to the ledger's events. Every account may read such links, and the
@@ -92,36 +167,6 @@ func (f fields) set(name string, v any) error {
 	return err
 }
 
-// allow adds an account to the readers in an access list.
-func (f fields) allow(list, account string) error {
-	acl := fields{}
-	if f[list] != nil {
-		if err := json.Unmarshal(f[list], &acl); err != nil {
-			return fmt.Errorf("its %s is not an access list: %w", list, err)
-		}
-	}
-
-	var readers []string
-	if given := acl["$r"]; given.Kind() == '"' {
-		readers = make([]string, 1)
-		if err := json.Unmarshal(given, &readers[0]); err != nil {
-			return err
-		}
-	} else if given != nil {
-		if err := json.Unmarshal(given, &readers); err != nil {
-			return err
-		}
-	}
-
-	if !slices.Contains(readers, account) {
-		readers = append(readers, account)
-	}
-	if err := acl.set("$r", readers); err != nil {
-		return err
-	}
-	return f.set(list, acl)
-}
-
 // change edits the settings in a system stream, whose newest event alone is in force. It appends
 // nothing if the settings are already right.
 func (c *client) change(ctx context.Context, stream eventstore.StreamID, typ string, edit func(fields) error) error {
@@ -147,17 +192,9 @@ func (c *client) tryChange(ctx context.Context, stream eventstore.StreamID, typ 
 		return err
 	}
 
-	expected, now := eventstore.NoStream(), fields{}
-	head, err := c.headOver(limited, l, stream)
-	switch {
-	case errors.Is(err, eventstore.ErrStreamNotFound):
-	case err != nil:
+	now, expected, err := c.settingsOver(limited, l, stream)
+	if err != nil {
 		return err
-	default:
-		expected = eventstore.At(head.Revision)
-		if err := json.Unmarshal(head.Data, &now); err != nil {
-			return &eventstore.CorruptError{Stream: stream, Why: "its newest event is not a JSON object: " + clip(err.Error())}
-		}
 	}
 
 	before, err := json.Marshal(now, json.Deterministic(true))

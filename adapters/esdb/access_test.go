@@ -30,12 +30,12 @@ func TestAllowGrantsReadAll(t *testing.T) {
 	if err := readAll(s); err == nil || !strings.Contains(err.Error(), "writ store allow-account") {
 		t.Errorf("before: got error %v, want one that names the command", err)
 	}
-	if err := esdb.Allow(t.Context(), as("writ", "w"), "writ", false); err == nil {
+	if _, err := esdb.Grant(t.Context(), as("writ", "w"), esdb.Access{Account: "writ"}); err == nil {
 		t.Error("an account granted itself access")
 	}
 	for range 2 {
 		for _, account := range []string{"reader", "writ"} {
-			if err := esdb.Allow(t.Context(), as("admin", "a"), account, true); err != nil {
+			if _, err := esdb.Grant(t.Context(), as("admin", "a"), esdb.Access{Account: account, Alone: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -43,12 +43,12 @@ func TestAllowGrantsReadAll(t *testing.T) {
 	if err := readAll(s); err != nil {
 		t.Errorf("after: got error %v, want none", err)
 	}
-	if err := readAll(open(t, as("other", "o"))); err == nil {
-		t.Error("another account can also read $all")
+	if _, err := esdb.Open(t.Context(), as("other", "o")); err == nil {
+		t.Error("another account can also read the ledger")
 	}
 	for stream, want := range map[eventstore.StreamID]string{
 		"$$$all":    `{"$acl":{"$r":["reader","writ"]}}`,
-		"$settings": `{"$userStreamAcl":{"$d":"writ","$mr":"writ","$mw":"writ","$r":"writ","$w":"writ"}}`,
+		"$settings": `{"$userStreamAcl":{"$d":"writ","$mr":"writ","$mw":"writ","$r":["writ","reader"],"$w":"writ"}}`,
 	} {
 		if e, err := behind.Head(t.Context(), stream); err != nil || string(e.Data) != want {
 			t.Errorf("%q: got %s, %v, want %s", stream, e.Data, err, want)
@@ -72,6 +72,40 @@ func TestHasProjectionsFindsEachOneAlone(t *testing.T) {
 		}
 		if got, err := s.HasProjections(t.Context()); err != nil || got != want {
 			t.Errorf("with only %s: got %t, %v, want %t", stream, got, err, want)
+		}
+	}
+}
+
+func TestIsUnsharedFindsEachSignOfOtherUsers(t *testing.T) {
+	t.Parallel()
+	certificate, ca := authority(t)
+	for name, tt := range map[string]struct {
+		stream eventstore.StreamID
+		data   string
+		want   bool
+	}{
+		"the ledger's stream":        {"op-1", `{}`, true},
+		"another stream":             {"invoice-1", `{}`, false},
+		"a list for user streams":    {"$settings", `{"$userStreamAcl":{"$r":"$all"}}`, false},
+		"a list for system streams":  {"$settings", `{"$systemStreamAcl":{"$r":"$admins"}}`, false},
+		"another reader of $all":     {"$$$all", `{"$acl":{"$r":["writ","other"]}}`, false},
+		"the wanted readers of $all": {"$$$all", `{"$acl":{"$r":["writ","billing","admin","$admins"]}}`, true},
+	} {
+		behind := storetest.NewMemory("0000000000000000").Served()
+		cfg := esdbservertest.Strict(behind, esdbservertest.Options{})
+		cfg.Users = map[string]esdbserver.Password{"admin": "a"}
+		cfg.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
+		addr, _ := serveConfig(t, cfg, "")
+		event := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "Any", Data: []byte(tt.data)}
+		if _, err := behind.Append(t.Context(), tt.stream, eventstore.NoStream(), event); err != nil {
+			t.Fatal(err)
+		}
+
+		admin := esdb.Options{Connection: esdb.Secret("esdb://" + addr + "?tlsCAFile=" + ca), Username: "admin", Password: "a"}
+		isForeign := func(e *eventstore.Recorded) bool { return e.Stream != "op-1" }
+		got, err := esdb.IsUnshared(t.Context(), admin, esdb.Access{Account: "writ", Readers: []string{"billing"}}, isForeign)
+		if err != nil || got != tt.want {
+			t.Errorf("with %s: got %t, %v, want %t", name, got, err, tt.want)
 		}
 	}
 }

@@ -50,12 +50,6 @@ type target struct {
 	keepAliveInterval, keepAliveTimeout time.Duration
 }
 
-// A login is sent with every call, over TLS only.
-type login struct {
-	user     string
-	password Secret
-}
-
 // parse parses options. Its errors never contain credentials.
 func parse(o Options) (*target, error) {
 	bare, user, password, err := cutCredentials(string(o.Connection))
@@ -74,7 +68,7 @@ func parse(o Options) (*target, error) {
 		return nil, errors.New("eventstoredb connection: credentials can't be sent without TLS: remove tls=false, or the user and password")
 	}
 	if user != "" {
-		t.login = &login{user: user, password: password}
+		t.login = &login{user: user, password: password, source: o.PasswordSource}
 	}
 	if o.CallTimeout > 0 {
 		t.callTimeout = o.CallTimeout
@@ -288,6 +282,8 @@ type Options struct {
 	// Username and Password override those in Connection.
 	Username string
 	Password Secret
+	// PasswordSource is asked for a new password when the database rejects the present one. It may be nil.
+	PasswordSource PasswordSource
 	// CallTimeout limits each call, including the time to connect, and the silence of a subscription
 	// that is catching up. 0: defaultDeadline of the connection string, or 10 seconds.
 	CallTimeout time.Duration

@@ -121,7 +121,7 @@ func (c *client) checkVersion(ctx context.Context, l *nodeConn) error {
 		if ctx.Err() != nil {
 			return contextError(ctx)
 		}
-		return callErrorOf(err)
+		return c.target.callErrorOf(err)
 	}
 	l.sawMessage()
 	version := got.GetEventStoreServerVersion()

@@ -109,7 +109,7 @@ var _ credentials.PerRPCCredentials = (*login)(nil)
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
 func (l *login) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	pair := base64.StdEncoding.EncodeToString([]byte(l.user + ":" + string(l.password)))
+	pair := base64.StdEncoding.EncodeToString([]byte(l.user + ":" + string(l.currentPassword())))
 	return map[string]string{"authorization": "Basic " + pair}, nil
 }
 
@@ -200,7 +200,7 @@ func (t *target) askSeed(ctx context.Context, name, addr string) (string, error)
 	defer func() { _ = l.conn.Close() }() // only read from
 	info, err := gossip.NewGossipClient(l.conn).Read(ctx, &shared.Empty{})
 	if err != nil {
-		return "", fmt.Errorf("%s: gossip: %w", addr, callErrorOf(err))
+		return "", fmt.Errorf("%s: gossip: %w", addr, t.callErrorOf(err))
 	}
 	for _, m := range info.GetMembers() {
 		at := m.GetHttpEndPoint()

@@ -24,6 +24,13 @@ var errTimeout = errors.New("timeout: the database did not answer")
 type callError struct {
 	code codes.Code
 	why  string
+
+	hasNewPassword bool // a retry sends another password
+}
+
+// Is reports whether the database has rejected the login.
+func (e *callError) Is(target error) bool {
+	return target == eventstore.ErrLoginRejected && e.code == codes.Unauthenticated
 }
 
 func (e *callError) Error() string {
@@ -107,7 +114,7 @@ func (c *client) failed(ctx context.Context, l *nodeConn, began int64, err error
 	case code == codes.OK:
 		return &callError{code: codes.Unknown, why: "the call ended without an answer"}
 	}
-	return callErrorOf(err)
+	return c.target.callErrorOf(err)
 }
 
 func first(md metadata.MD, key string) string {
@@ -157,7 +164,9 @@ func permanent(err error) bool {
 		return false
 	}
 	switch call.code {
-	case codes.Unauthenticated, codes.PermissionDenied, codes.InvalidArgument, codes.Unimplemented:
+	case codes.Unauthenticated:
+		return !call.hasNewPassword
+	case codes.PermissionDenied, codes.InvalidArgument, codes.Unimplemented:
 		return true
 	}
 	return false

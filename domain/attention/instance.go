@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/hostversion"
 )
 
@@ -25,10 +26,25 @@ func (r Readiness) Sources() []Source {
 			Failure: Entry{Kind: kind, Subject: name, Text: text, Remedy: remedy},
 		}
 	}
+
+	ledger := source(Ledger, "ledger", r.Ledger,
+		"The service can't reach its ledger, so nothing runs, and requests and the recycle bin are unknown",
+		"Check the ledger's database or disk. "+RunDoctor)
+	ledger.Read = func(ctx context.Context) ([]Entry, error) {
+		err := r.Ledger(ctx)
+		if !errors.Is(err, eventstore.ErrLoginRejected) {
+			return nil, err
+		}
+		return []Entry{{
+			Kind: Ledger, Subject: "ledger", Notify: IfLasting,
+			Text: "The ledger's database rejects the service's user or password, so nothing runs, and requests and the recycle bin are unknown",
+			Remedy: "Put the account's password into the file of store.eventstoredb.password_file. " +
+				"If that file is in the folder credentials, restart the service",
+		}}, nil
+	}
+
 	return []Source{
-		source(Ledger, "ledger", r.Ledger,
-			"The service can't reach its ledger, so nothing runs, and requests and the recycle bin are unknown",
-			"Check the ledger's database or disk. "+RunDoctor),
+		ledger,
 		source(Host, "host", r.Host, "The service can't reach Proxmox VE", RunDoctor),
 		source(NotReady, "disk", r.Disk,
 			"The service isn't ready: the ledger's disk has no room for new operations",

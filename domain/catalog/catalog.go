@@ -7,7 +7,9 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -108,4 +110,12 @@ func (e Event) Redacted() ([]byte, error) {
 		e.withhold(e.Value)
 	}
 	return op.Marshal(e.Value)
+}
+
+// IsForeign reports whether another program has written an event, in a database that it shares with writ.
+func IsForeign(e *eventstore.Recorded) bool {
+	return !slices.ContainsFunc(rows, func(r Row) bool {
+		inCategory := strings.HasSuffix(r.Stream, "-") && strings.HasPrefix(string(e.Stream), r.Stream)
+		return inCategory || r.Stream == string(e.Stream) || r.Type == e.Type
+	})
 }

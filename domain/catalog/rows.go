@@ -265,6 +265,6 @@ var rows = []Row{
 	}),
 	row(feature.TypeUsed, feature.Stream, func(e *feature.Used) string { return e.What + "; older versions can't read that" }),
 	row(op.TypeStoreClosed, op.StoreStream, func(e *op.StoreClosed) string {
-		return fmt.Sprintf("%s moved the ledger to %s", e.By, e.To)
+		return fmt.Sprintf("%s moved the ledger to %s", e.By, e.Destination())
 	}),
 }

@@ -17,6 +17,7 @@ type LeadershipStatus struct {
 	Epoch     uint64
 	Suspended error  // why launching is stopped, if it is
 	Leader    string // the other instance that leads, if one is known
+	ReadError error  // why a standby can't find out who leads, if it can't
 }
 
 // DescribeLeader names the leader in a standby's refusal.
@@ -31,7 +32,9 @@ func (s LeadershipStatus) IsHalted() bool {
 // Leadership returns whether this instance leads.
 func (e *Engine) Leadership() LeadershipStatus {
 	epoch := e.elector.Epoch()
-	return LeadershipStatus{Leads: epoch > 0, Epoch: epoch, Suspended: e.Suspended(), Leader: e.elector.Leader()}
+	return LeadershipStatus{
+		Leads: epoch > 0, Epoch: epoch, Suspended: e.Suspended(), Leader: e.elector.Leader(), ReadError: e.elector.ReadError(),
+	}
 }
 
 // AwaitLeadership waits until this instance leads. It fails if another one does, launching is suspended, or

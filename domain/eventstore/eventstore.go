@@ -255,6 +255,9 @@ var ErrNoEvent = errors.New("no event is there")
 // ErrClosed says that the store was closed, and the call did nothing.
 var ErrClosed = errors.New("event store closed")
 
+// ErrLoginRejected says that a database has rejected the user or the password.
+var ErrLoginRejected = errors.New("the database rejects writ's user or password")
+
 // A WrongRevisionError proves that a stream was not at the expected revision, and that nothing
 // was appended.
 type WrongRevisionError struct {

@@ -1,6 +1,9 @@
 package op
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // LedgerStream holds events about the ledger itself.
 const LedgerStream = "ledger"
@@ -31,4 +34,15 @@ type StoreClosed struct {
 	At time.Time `json:"at"`
 	By string    `json:"by"` // the system user who moved it
 	To string    `json:"to"` // the new store, without secrets
+}
+
+// Destination describes the new store for people. The event only has its name in cursors, and neither its folder nor its address.
+func (c StoreClosed) Destination() string {
+	switch {
+	case c.To == "pebble":
+		return "a folder"
+	case strings.HasPrefix(c.To, "esdb-"):
+		return "a database"
+	}
+	return c.To
 }

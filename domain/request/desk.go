@@ -256,6 +256,9 @@ func (d *Desk) leaderEpoch() (uint64, error) {
 	if !s.Leads && s.IsHalted() && s.Leader == "" {
 		return 0, &UnavailableError{Why: fmt.Sprintf("this instance has halted, and is not the leader: %v; nothing was done", s.Suspended), Halted: true}
 	}
+	if !s.Leads && errors.Is(s.ReadError, eventstore.ErrLoginRejected) {
+		return 0, unavailable("%v, so this instance can't lead: see writ status; nothing was done", eventstore.ErrLoginRejected)
+	}
 	if !s.Leads {
 		// This isn't Lasting: the leader may have died, and a standby can't tell that before it takes over.
 		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.DescribeLeader())

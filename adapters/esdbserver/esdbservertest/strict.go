@@ -27,7 +27,7 @@ type Options struct {
 	// afterwards; appends that conflict with them are rejected at once.
 	Delay time.Duration
 	// Ordinary users are not administrators: they can't use streams whose names begin with $, and
-	// read $all only if its access list names them. All users must be in [esdbserver.Config.Users].
+	// read $all only if its access list names them. Other streams follow $userStreamAcl in $settings. All users must be in [esdbserver.Config.Users].
 	Ordinary []string
 	// Projections lets ordinary users read $ce-… and $et-…, as a database with system projections does.
 	Projections bool
@@ -168,8 +168,11 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 // authorize checks whether the user may use a stream.
 func (c *call) authorize(stream eventstore.StreamID) error {
 	user := c.user()
-	if !slices.Contains(c.ordinary, user) || !strings.HasPrefix(strings.TrimPrefix(string(stream), "$$"), "$") {
+	if !slices.Contains(c.ordinary, user) {
 		return nil
+	}
+	if name, isMetadata := strings.CutPrefix(string(stream), "$$"); !strings.HasPrefix(name, "$") {
+		return c.authorizeByDefaultList(isMetadata)
 	}
 
 	hasLinks := strings.HasPrefix(string(stream), "$ce-") || strings.HasPrefix(string(stream), "$et-")
@@ -182,20 +185,45 @@ func (c *call) authorize(stream eventstore.StreamID) error {
 		}
 	}
 
-	if stream == "$all" && c.reads {
-		var list struct {
-			ACL struct {
-				Read any `json:"$r"` // a name or a list
-			} `json:"$acl"`
-		}
-		if e, err := c.store.Head(c.ctx, "$$$all"); err == nil && json.Unmarshal(e.Data, &list) == nil {
-			names, _ := list.ACL.Read.([]any)
-			if list.ACL.Read == user || slices.Contains(names, any(user)) {
-				return nil
-			}
-		}
+	if stream == "$all" && c.reads && c.isIn(c.allowed("$$$all", "$acl", "$r")) {
+		return nil
 	}
-	return status.Error(codes.PermissionDenied, "Access Denied")
+	return errAccessDenied
+}
+
+var errAccessDenied = status.Error(codes.PermissionDenied, "Access Denied")
+
+// authorizeByDefaultList checks a call for a stream whose name doesn't begin with $. The access list of $all doesn't count for it.
+func (c *call) authorizeByDefaultList(isMetadata bool) error {
+	right := "$"
+	if isMetadata {
+		right = "$m"
+	}
+	if c.reads {
+		right += "r"
+	} else {
+		right += "w"
+	}
+
+	if allowed := c.allowed("$settings", "$userStreamAcl", right); allowed != nil && !c.isIn(allowed) {
+		return errAccessDenied
+	}
+	return nil
+}
+
+// allowed returns the name or the list of names that has a right, or nil if the settings don't mention that right.
+func (c *call) allowed(settings eventstore.StreamID, list, right string) any {
+	var all map[string]any
+	if e, err := c.store.Head(c.ctx, settings); err != nil || json.Unmarshal(e.Data, &all) != nil {
+		return nil
+	}
+	rights, _ := all[list].(map[string]any)
+	return rights[right]
+}
+
+func (c *call) isIn(allowed any) bool {
+	names, _ := allowed.([]any)
+	return allowed == c.user() || slices.Contains(names, any(c.user()))
 }
 
 func (c *call) user() string {

@@ -225,7 +225,7 @@ func (a *api) changesElsewhere(since time.Time) (gaps []string) {
 		return nil
 	}
 	for _, name := range a.OtherGateways(since) {
-		gaps = append(gaps, "Changes that passed the gateway of instance "+name+" are missing: only that instance lists them.")
+		gaps = append(gaps, change.MissingFrom(name))
 	}
 	return gaps
 }

@@ -52,6 +52,7 @@ type Elector struct {
 	standby  bool          // another instance leads, or may lead; false during the first try to take over
 	leader   string        // see Leader
 	resigned bool
+	unread   error // see ReadError
 }
 
 // NewElector returns an elector that does nothing until Run is called. Terms end with stopping,

@@ -46,6 +46,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 		}
 
 		now, err := e.readHeartbeat()
+		e.noteRead(err)
 		requested := false
 		if err == nil {
 			e.noteLeader(now)

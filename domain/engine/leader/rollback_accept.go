@@ -102,7 +102,8 @@ func (fixedClock) Wait(context.Context, time.Duration) error {
 type ClosedError struct{ op.StoreClosed }
 
 func (c *ClosedError) Error() string {
-	return fmt.Sprintf("this store was closed on %s: its ledger has moved to %s. Use that one", text.Minute(c.At), c.To)
+	return fmt.Sprintf("this store was closed on %s: its ledger has moved to %s. Use the configuration that writ store copy got with --to",
+		text.Minute(c.At), c.Destination())
 }
 
 // CloseStore records in this store that the ledger has moved. Take over first: a leader only notices at its

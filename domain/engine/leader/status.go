@@ -25,6 +25,19 @@ func (e *Elector) Leader() string {
 	return e.leader
 }
 
+// ReadError returns why this standby's last search for the leader has failed, or nil.
+func (e *Elector) ReadError() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.unread
+}
+
+func (e *Elector) noteRead(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.unread = err
+}
+
 // noteLeader remembers which instance a heartbeat shows as the leader.
 func (e *Elector) noteLeader(h heartbeat) {
 	e.mu.Lock()

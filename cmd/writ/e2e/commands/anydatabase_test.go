@@ -128,9 +128,9 @@ func strictDatabase(t *testing.T, projections bool) (connection, user, passwordF
 	passwordFile, administratorFile = writtest.File(t, "writ.password", "ordinary\n"), writtest.File(t, "admin.password", "administrator\n")
 	behind := storetest.NewMemory("0000000000000000").Served()
 	cfg := esdbservertest.Strict(behind, esdbservertest.Options{
-		Delay: 2 * time.Millisecond, Ordinary: []string{"writ"}, Projections: projections,
+		Delay: 2 * time.Millisecond, Ordinary: []string{"writ", "billing", "other"}, Projections: projections,
 	})
-	cfg.Users = map[string]esdbserver.Password{"admin": "administrator", "writ": "ordinary"}
+	cfg.Users = map[string]esdbserver.Password{"admin": "administrator", "writ": "ordinary", "billing": "ordinary", "other": "ordinary"}
 	server, err := eventserver.Start("127.0.0.1:0", cfg, config.EventAccess{Cert: files.CertFile, Key: files.KeyFile})
 	must(t, err)
 	t.Cleanup(func() {

@@ -237,6 +237,7 @@ func (c *Config) Files() []string {
 
 // resolvePaths makes paths relative to the file's folder absolute.
 func (c *Config) resolvePaths(dir string) {
+	c.Store.EventStoreDB = c.Store.EventStoreDB.ResolvedFrom(dir)
 	for _, p := range c.paths() {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"net/url"
+	"path/filepath"
 	"strings"
 	"time"
 )
@@ -46,6 +48,40 @@ type EventStoreDB struct {
 	PasswordFile string `yaml:"password_file"`
 	// Lease is how long the leader may be silent before a standby takes over.
 	Lease Duration `yaml:"lease"`
+}
+
+// ResolvedFrom returns the settings with their relative paths starting at a folder, including those in the connection string.
+func (e EventStoreDB) ResolvedFrom(dir string) EventStoreDB {
+	if e.PasswordFile != "" && !filepath.IsAbs(e.PasswordFile) {
+		e.PasswordFile = filepath.Join(dir, e.PasswordFile)
+	}
+
+	address, query, hasSettings := strings.Cut(e.Connection, "?")
+	if !hasSettings {
+		return e
+	}
+
+	settings := strings.Split(query, "&")
+	for i, setting := range settings {
+		key, value, _ := strings.Cut(setting, "=")
+		path, err := url.QueryUnescape(value) // the connection's parser reports an error
+		if err == nil && strings.HasSuffix(strings.ToLower(key), "file") && path != "" && !filepath.IsAbs(path) {
+			settings[i] = key + "=" + strings.ReplaceAll(url.QueryEscape(filepath.Join(dir, path)), "%2F", "/")
+		}
+	}
+	e.Connection = address + "?" + strings.Join(settings, "&")
+	return e
+}
+
+// Place names the ledger's store for people: its folder, or the database's address without credentials.
+func (s Store) Place() string {
+	if !s.Remote() {
+		return s.Embedded.Path
+	}
+
+	scheme, rest, _ := strings.Cut(s.EventStoreDB.Connection, "://")
+	address, _, _ := strings.Cut(rest[strings.LastIndex(rest, "@")+1:], "?")
+	return scheme + "://" + address
 }
 
 // Remote reports whether the ledger is in a database.

@@ -153,14 +153,26 @@ func Await(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, er
 // DatabaseOptions returns the connection settings of a database, including the password.
 func DatabaseOptions(e config.EventStoreDB, log *slog.Logger) (esdb.Options, error) {
 	o := esdb.Options{Connection: esdb.Secret(e.Connection), Username: e.Username, Logger: log}
-	if e.PasswordFile != "" {
-		password, err := files.ReadSecret(e.PasswordFile)
-		if err != nil {
-			return o, fmt.Errorf("store.eventstoredb.password_file: %w", err)
-		}
-		o.Password = esdb.Secret(password)
+	if e.PasswordFile == "" {
+		return o, nil
 	}
+
+	o.PasswordSource = passwordFile(e.PasswordFile)
+	password, err := o.PasswordSource.ReadPassword()
+	if err != nil {
+		return o, fmt.Errorf("store.eventstoredb.password_file: %w", err)
+	}
+	o.Password = password
 	return o, nil
+}
+
+// A passwordFile is the path of a file with a password.
+type passwordFile string
+
+// ReadPassword implements [esdb.PasswordSource].
+func (path passwordFile) ReadPassword() (esdb.Secret, error) {
+	password, err := files.ReadSecret(string(path))
+	return esdb.Secret(password), err
 }
 
 // wholeCache is the store's cache for reading a whole ledger. Events aren't stored in the order of
@@ -294,6 +306,12 @@ func (r DiskSpace) String() string {
 	return fmt.Sprintf("%s free; %s must stay free to merge the ledger's tables, "+
 		"and %s to record how ops end (limits.disk_reserve)", r.Free, r.Merging, r.Ends)
 }
+
+// What commands say if [esdb.Store.IsOpenToOthers] reports true.
+const (
+	OpenRisk   = "other accounts of the database can truncate the ledger, after which a writ could run again"
+	OpenRemedy = "use a database of its own, and run writ store allow-account --alone (docs/security.md, A ledger in EventStoreDB)"
+)
 
 // What commands say if [esdb.Store.HasProjections] reports true.
 const (

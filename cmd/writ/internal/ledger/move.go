@@ -30,7 +30,7 @@ func Move(
 		return eventstore.CopyReport{}, err
 	}
 
-	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "store-copy"}
+	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: leader.ByStoreCopy}
 	if wasOpen {
 		// The service that leads notices the loss, and then finds the store closed.
 		if _, err := leader.TakeOver(ctx, source, who, clock.System{}); err != nil {

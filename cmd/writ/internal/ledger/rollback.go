@@ -74,7 +74,7 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 		return "", err
 	}
 
-	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: "accept-rollback"}
+	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: leader.ByAcceptRollback}
 	store := feature.NewStore(l, who, clock.System{}.Now, func(*feature.Feature) {})
 	if err := since.Record(ctx, store, clock.System{}, who); err != nil {
 		return "", err

@@ -133,7 +133,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		Ops: ops.Config{
 			Status: status.New(statuses.Runner), Applied: appliedkeys.New(applied.Runner), Replayed: true,
 			Changes: changefiles.At(l.dir), RecordsChanges: true, FindGuests: storyview.Reader(stories.Runner),
-			Refusals: refusalview.Reader(refused.Runner),
+			Refusals: refusalview.Reader(refused.Runner), OtherGateways: l.gateways.Missing,
 		},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
 		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,

@@ -24,6 +24,7 @@ func (l *Ledger) AddChanges(ctx context.Context, write func(context.Context, io.
 	)
 	err = audit.ReadChanges(ctx, write, func(e change.Entry, line []byte) (err error) {
 		found = true
+		l.gateways.Include(e.Instance)
 		if !until.IsZero() && e.At.After(until) {
 			return nil
 		}

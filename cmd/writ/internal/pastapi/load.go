@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -77,7 +76,7 @@ func (l *loader) add(e *eventstore.Recorded) error {
 	}
 	tail, err := s.tail.Check(string(l.store.id), string(e.Stream), journal.RecordOf(*e))
 	switch {
-	case e.Stream == op.StoreStream, strings.HasPrefix(string(e.Stream), "$"), err != nil && isForeign(e):
+	case e.Stream == op.StoreStream, strings.HasPrefix(string(e.Stream), "$"), err != nil && catalog.IsForeign(e):
 		return nil // seals don't cover these events, so their times must not choose the moment
 	case err != nil:
 		return err
@@ -97,6 +96,7 @@ func (l *loader) add(e *eventstore.Recorded) error {
 	}
 	if l.IsEnd {
 		l.store.add(s, e, at)
+		l.gateways.Observe(e)
 		l.Moment = Moment{Position: e.Position, Time: at.UTC()}
 		l.hasResidue = l.hasResidue || (e.Type == op.TypeSucceeded && bytes.Contains(e.Data, []byte(`"residue"`)))
 		if e.Type == op.TypeTookOver {
@@ -112,14 +112,6 @@ func (l *loader) add(e *eventstore.Recorded) error {
 	l.resumed = l.resumed || e.Stream == seal.Stream || strings.HasPrefix(string(e.Stream), op.StreamPrefix)
 	l.restored = l.restored || (e.Stream == op.LedgerStream && !l.resumed)
 	return nil
-}
-
-// isForeign reports whether another program has written an event, in a database that it shares with writ.
-func isForeign(e *eventstore.Recorded) bool {
-	return !slices.ContainsFunc(catalog.Rows(), func(r catalog.Row) bool {
-		inCategory := strings.HasSuffix(r.Stream, "-") && strings.HasPrefix(string(e.Stream), r.Stream)
-		return inCategory || r.Stream == string(e.Stream) || r.Type == e.Type
-	})
 }
 
 func (l *loader) finish() error {

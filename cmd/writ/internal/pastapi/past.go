@@ -18,6 +18,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
@@ -35,6 +36,7 @@ type Ledger struct {
 	dir        string // for temporary files
 	agent      string // that took over last
 	hasResidue bool   // an op may have left disks behind
+	gateways   instances.Gateways
 	store      *store
 	views      *pebbleviews.Store
 	newMeter   func(verb string) *console.ProgressMeter

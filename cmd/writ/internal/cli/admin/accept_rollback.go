@@ -44,7 +44,8 @@ existing writs are void and nothing can run twice. What is still wanted needs ne
 that only the host remembers are recorded. Keeps, a freeze and a stricter policy stay in force if
 the host has their traces. The read models are deleted and rebuilt at the next start.
 
-First stop the service, and make sure that no other copy of the ledger is in use.`,
+First stop the service, and make sure that no other copy of the ledger is in use. With a database,
+the command refuses while an instance leads. Finding that out can take one lease.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.acceptRollback(cmd.Context(), f) },
 	}
@@ -54,6 +55,9 @@ First stop the service, and make sure that no other copy of the ledger is in use
 	fl.BoolVar(&f.yes, "yes", false, "do not ask")
 	return cmd
 }
+
+const adviceBesideLeader = "If the rollback was already accepted there, don't accept it again: " +
+	"delete what store.high_water and store.views point to on this machine. Otherwise stop all instances, and repeat this command"
 
 // An acceptRollbackResult is the output of store accept-rollback.
 type acceptRollbackResult struct {
@@ -111,6 +115,12 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	console.PrintWarnings(a.Err, since.Warnings())
 	if err := a.ConfirmOrExit(ctx, f.yes, "Accept this copy as the valid one?", "Nothing was changed."); err != nil {
 		return err
+	}
+
+	if !unfinished { // no service can use an unfinished copy
+		if err := a.checkNoLeader(ctx, store, c, leader.ByAcceptRollback, adviceBesideLeader); err != nil {
+			return err
+		}
 	}
 
 	if done.Audience, err = a.acceptCopy(ctx, store, c, f.reason, since, unfinished); err != nil {

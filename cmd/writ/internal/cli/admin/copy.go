@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/highwater"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -20,6 +21,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -31,7 +34,8 @@ type copyFlags struct {
 // A copyResult is the output of store copy.
 type copyResult struct {
 	Ledger  string `json:"ledger"`
-	To      string `json:"to"` // the target's name in cursors
+	To      string `json:"to"`    // the target's name in cursors
+	Place   string `json:"place"` // its folder or address
 	Events  uint64 `json:"events"`
 	Streams uint64 `json:"streams"`
 	Copied  uint64 `json:"copied"` // by this run
@@ -48,7 +52,8 @@ EventStoreDB, or back. Then it compares all events, checks every chain at the ta
 the source, so that no service can use it. The next service rebuilds its views, and leads at once.
 
 The target is an empty database, a folder that doesn't exist yet, or what an interrupted copy has
-left. Anything else is refused, and so is a source that is an old copy. Stop the services first.
+left. Anything else is refused, and so is a source that is an old copy. Stop the services first:
+the command refuses while one leads, and listens for up to a lease if the last leader has crashed.
 Cursors and checkpoints of the old store are invalid in the new one, so followers have to start
 from the beginning. No service can use a new target until this command has finished.`,
 		Args: console.NoArgs,
@@ -132,14 +137,21 @@ func (a *app) moveLedger(ctx context.Context, f copyFlags, source *ledger.Ledger
 	}
 
 	// A closed store doesn't record which folder its ledger has moved to.
-	if _, closed := leader.ReadProvenance(ctx, source); closed != nil && target == nil {
+	_, closed := leader.ReadProvenance(ctx, source)
+	if closed != nil && target == nil {
 		console.PrintWarnings(a.Err, []string{"this ledger has already moved to a folder. " +
 			"Only go on if that folder is lost, because two usable copies could run a writ twice"})
 	}
 
-	question := fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID())
+	question := fmt.Sprintf("Move ledger %s to %s, and close the store that it is in now?", source.LedgerID(), to.Store.Place())
 	if err := a.ConfirmOrExit(ctx, f.yes, question, "Nothing was changed."); err != nil {
 		return err
+	}
+
+	if _, hasMoved := errors.AsType[*leader.ClosedError](closed); !hasMoved {
+		if err := a.checkNoLeader(ctx, source, from, leader.ByStoreCopy, "Stop the services, and repeat this command"); err != nil {
+			return err
+		}
 	}
 
 	if target == nil {
@@ -156,9 +168,23 @@ func (a *app) moveLedger(ctx context.Context, f copyFlags, source *ledger.Ledger
 	}
 
 	return a.showCopy(f, copyResult{
-		Ledger: string(source.LedgerID()), To: target.StoreName,
+		Ledger: string(source.LedgerID()), To: target.StoreName, Place: to.Store.Place(),
 		Events: report.Events, Streams: report.Streams, Copied: report.Copied, Broken: report.Broken,
 	})
+}
+
+// checkNoLeader refuses a command that would halt a running service. An embedded ledger's lock does that, but a database has none.
+func (a *app) checkNoLeader(ctx context.Context, store *ledger.Ledger, c *config.Config, command, advice string) error {
+	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: command}
+	lease := c.Store.LeaderLease()
+
+	err := leader.CheckAbsent(ctx, store, who, clock.System{}, lease, func(name string) {
+		a.Say("Instance %q led last, and hasn't resigned. Listening for its heartbeats for up to %s.", name, lease)
+	})
+	if _, isRunning := errors.AsType[*leader.RunningError](err); isRunning {
+		return fmt.Errorf("%w. %s", err, advice)
+	}
+	return err
 }
 
 // finishMove prepares a complete target for a service. Finish comes last, so that after a crash no service finds the source's mark
@@ -179,7 +205,7 @@ func finishMove(ctx context.Context, target *ledger.Ledger, to *config.Config) e
 func (a *app) showCopy(f copyFlags, done copyResult) error {
 	return a.Show(done, func(w io.Writer) {
 		fmt.Fprintf(w, "Ledger %s is in %s now: %d events in %d streams, compared one by one, every chain checked.\n", done.Ledger,
-			done.To, done.Events, done.Streams)
+			done.Place, done.Events, done.Streams)
 		if done.Broken > 0 {
 			fmt.Fprintf(w, "%s a broken chain, here as there. writ audit verify says which.\n",
 				console.Count(int(done.Broken), "stream has", "streams have"))

@@ -46,7 +46,7 @@ func TestCopyRefusesHalfOfAbandonedMove(t *testing.T) {
 
 func TestCopyStopsIfRivalMoveClosesSource(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for rival, want := range map[string]string{"esdb-other": "has moved to esdb-other", ledger.EmbeddedName: "another move has closed"} {
+	for rival, want := range map[string]string{"esdb-other": "has moved to a database", ledger.EmbeddedName: "another move has closed"} {
 		t.Run(rival, func(t *testing.T) {
 			m := newMove(t, targetKind{})
 			source := storetest.NewFaulty(m.source)

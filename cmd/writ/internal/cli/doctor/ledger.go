@@ -35,6 +35,8 @@ const (
 	fsyncs    = 15
 	fsyncSlow = 100 * time.Millisecond
 	readyTime = 10 * time.Second // for the service's answer
+
+	accessSearchTime = 2 * time.Minute // the database searches all of its events
 )
 
 // checkLedger checks the ledger, or asks the service that uses it.
@@ -148,6 +150,7 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	dr.checkPolicyInForce(ctx, store)
 	dr.checkFeatures(ctx, store)
 	if database, ok := store.Store.(*esdb.Store); ok {
+		dr.checkOtherAccounts(ctx, database)
 		dr.checkProjections(ctx, database)
 	}
 	if cert := store.Certificate(); cert != nil {
@@ -170,6 +173,23 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 		dr.diagnosis.add(Warn, "disk", "make room", "%s; below that it is too full for new operations", r)
 	default:
 		dr.diagnosis.ok("disk", "%s", r)
+	}
+}
+
+// checkOtherAccounts warns if other accounts of the database can change the ledger.
+func (dr *doctor) checkOtherAccounts(ctx context.Context, database *esdb.Store) {
+	const check = "other accounts"
+	dr.progress("search for the database's access lists")
+	ctx, cancel := context.WithTimeout(ctx, accessSearchTime)
+	defer cancel()
+
+	switch isOpen, err := database.IsOpenToOthers(ctx); {
+	case err != nil:
+		dr.diagnosis.add(Warn, check, "", "it isn't known whether they can change the ledger: %v", err)
+	case isOpen:
+		dr.diagnosis.add(Warn, check, ledger.OpenRemedy, "%s", ledger.OpenRisk)
+	case dr.conf.Store.EventStoreDB.Username != "":
+		dr.diagnosis.ok(check, "only administrators can change the ledger")
 	}
 }
 

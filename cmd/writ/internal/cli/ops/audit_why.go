@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +20,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/instances"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -71,6 +74,7 @@ type whyAnswer struct {
 	isOfVolume bool
 	guest      string   // the VMID in the name of that volume
 	damaged    bool     // a finding concerns the guests
+	elsewhere  string   // whose changes are missing
 	nameless   []string // see [audit.GuestRecord.NamelessDestroys]
 }
 
@@ -190,8 +194,10 @@ func (s whyAnswer) withHints(unknown error) error {
 	if s.Warning != "" {
 		unknown = fmt.Errorf("%w; but %s", unknown, s.Warning)
 	}
-	if gap := s.RefusedWrits.Incomplete; gap != "" {
-		unknown = fmt.Errorf("%w. %s", unknown, strings.TrimSuffix(gap, "."))
+	for _, gap := range []string{s.RefusedWrits.Incomplete, s.elsewhere} {
+		if gap != "" {
+			unknown = fmt.Errorf("%w. %s", unknown, strings.TrimSuffix(gap, "."))
+		}
 	}
 	if len(s.nameless) == 0 {
 		return unknown
@@ -305,8 +311,10 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	record, m := audit.NewGuestSearch(guest), a.NewProgressMeter("checked")
 	defer m.End()
 	refusals := refusalSearch{byVMID: make(map[int]audit.RefusedWrits)}
+	var gateways instances.Gateways
 	report, err := audit.Verify(cmd.Context(), src.source, audit.Options{
 		Observe: func(e audit.Observed) {
+			gateways.Observe(e.Event)
 			record.Observe(e)
 			refusals.observe(e)
 		},
@@ -319,6 +327,8 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 	if err := record.AddChanges(cmd.Context(), src.changes); err != nil {
 		s.Warning, s.damaged = "changes at the gateway may be missing: "+err.Error(), errors.Is(err, audit.ErrChangesAltered)
 	}
+	s.elsewhere = changesElsewhere(cmd.Context(), &gateways, src.changes)
+	s.Note = s.elsewhere
 	s.Guests, s.nameless = record.Stories(), record.NamelessDestroys()
 	s.Candidates = audit.CandidatesIn(s.Guests)
 	s.RefusedWrits = refusals.newestOf(audit.VMIDsOf(guest, s.Guests))
@@ -330,6 +340,24 @@ func (a *app) whyGuest(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnsw
 		s.explainOnlyOrder(cmd.Context(), record.Excerpt(src.source.LedgerID(), s.Candidates[0].Nonce))
 	}
 	return s, nil
+}
+
+// changesElsewhere says whose changes a source lacks. It is empty if there are no such instances.
+func changesElsewhere(ctx context.Context, gateways *instances.Gateways, from changes) string {
+	if len(gateways.Missing(time.Time{})) == 0 {
+		return "" // this saves reading the changes again
+	}
+
+	_ = audit.ReadChanges(ctx, from, func(e change.Entry, _ []byte) error { // the first read has reported any damage
+		gateways.Include(e.Instance)
+		return nil
+	})
+
+	var gaps []string
+	for _, name := range gateways.Missing(time.Time{}) {
+		gaps = append(gaps, change.MissingFrom(audit.SafeLine(name)))
+	}
+	return strings.Join(gaps, " ")
 }
 
 func (s whyAnswer) isAffectedBy(f audit.Finding) bool {

@@ -107,6 +107,14 @@ func newInitializer(dir string, f initFlags) (*initializer, error) {
 	}
 	stateDir := cmp.Or(f.state, dir)
 
+	if f.db.Connection != "" { // in the configuration, relative paths would start at its own folder
+		working, err := filepath.Abs(".")
+		if err != nil {
+			return nil, err
+		}
+		f.db = f.db.ResolvedFrom(working)
+	}
+
 	result.Store = filepath.Join(stateDir, config.LedgerFolder)
 	result.ledgerWasThere = f.keepsLedger && files.Stat(result.Store) != nil
 	return &initializer{flags: f, configDir: dir, stateDir: stateDir, shipped: isShipped(result), result: result}, nil
