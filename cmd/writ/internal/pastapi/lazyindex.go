@@ -25,6 +25,13 @@ func (l lazyIndex) Call(ctx context.Context, n op.Nonce) (*client.Order, error) 
 	return l.requestList.Call(ctx, n)
 }
 
+func (l lazyIndex) Open(ctx context.Context) ([]op.Nonce, error) {
+	if err := l.build(); err != nil {
+		return nil, err
+	}
+	return l.requestList.Open(ctx)
+}
+
 func (l lazyIndex) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
 	if err := l.build(); err != nil {
 		return nil, err
