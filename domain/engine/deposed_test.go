@@ -74,7 +74,10 @@ func leaderOnCluster(t *testing.T, strangers *atomic.Int32) (*world, *cluster) {
 		for range strangers.Load() {
 			tokens = append(tokens, "stranger")
 		}
-		for e := range w.memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+		for e, err := range w.memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+			if err != nil {
+				return nil, err
+			}
 			if _, err := database.EventFrom(ctx, e.Position); err != nil && e.Type == op.TypeLaunching {
 				tokens = append(tokens, string(e.Stream))
 			}

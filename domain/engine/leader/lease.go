@@ -19,7 +19,7 @@ func (e *Elector) renewLease(ctx context.Context, t *Term) (sent bool, _ error) 
 
 	began := e.cfg.Clock.Now()
 	// After a whole lease, a standby may have taken over. An old read would show neither its request nor its takeover.
-	if e.hasLeaseRunOut(t) || e.owesHeartbeat(t) {
+	if e.hasLeaseRunOut(t) || e.owesHeartbeat(ctx, t) {
 		if err := e.sendHeartbeat(ctx, t, false); err != nil {
 			return false, err
 		}

@@ -75,8 +75,8 @@ func appendRequest(ctx context.Context, store eventstore.Store, who journal.Iden
 }
 
 // owesHeartbeat reports whether a standby may be waiting for a heartbeat. In doubt, one is.
-func (e *Elector) owesHeartbeat(t *Term) bool {
-	ctx, cancel := context.WithTimeout(e.stopping, e.heartbeatTimeout())
+func (e *Elector) owesHeartbeat(ctx context.Context, t *Term) bool {
+	ctx, cancel := context.WithTimeout(ctx, e.heartbeatTimeout())
 	defer cancel()
 
 	upTo, err := e.requestedUpTo(ctx, t.Epoch())
