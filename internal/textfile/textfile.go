@@ -3,13 +3,14 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // An EncodingError means that the encoding of a file is unknown. Guessing could silently change
@@ -29,28 +30,29 @@ func (e *EncodingError) Why() string {
 }
 
 var (
-	errUTF32  = errors.New("the file is saved in UTF-32; save it as UTF-8")
 	errUTF16  = errors.New("the file is damaged: it is in UTF-16, and half a character is missing; save it again, as UTF-8")
-	errGzip   = errors.New("the file is packed with gzip; unpack it first")
-	errBinary = errors.New("this is not a text file: it holds NUL bytes")
+	errBinary = errors.New("this is not a text file in UTF-8, because it has NUL bytes: " +
+		"if it is in UTF-16 or UTF-32, save it as UTF-8, and if it is packed with gzip, unpack it")
 )
 
-// Decode converts UTF-8 and UTF-16, with or without a byte-order mark, to UTF-8, and all line ends
-// to line feeds. It changes nothing else.
+// Decode returns the text of a file in UTF-8, or in UTF-16 with a byte-order mark. It converts all line ends to line feeds, and changes
+// nothing else.
 func Decode(data []byte) ([]byte, error) {
-	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
-		return nil, errGzip
-	}
-	text, err := inUTF8(data)
-	if err != nil {
+	// A decoder for UTF-8 in place of Nop would silently damage a password in Windows-1252.
+	text, _, err := transform.Bytes(encoding.BOMOverride(transform.Nop), data)
+
+	invalid := firstInvalid(text)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if at := firstInvalid(text); at >= 0 {
-		return nil, &EncodingError{Line: 1 + bytes.Count(text[:at], []byte("\n")), Byte: text[at]}
-	}
-	if bytes.IndexByte(text, 0) >= 0 {
+	case bytes.IndexByte(text, 0) >= 0:
 		return nil, errBinary
+	case invalid >= 0:
+		return nil, &EncodingError{Line: 1 + bytes.Count(text[:invalid], []byte("\n")), Byte: text[invalid]}
+	case !utf8.Valid(data) && bytes.ContainsRune(text, utf8.RuneError): // the decoder's stand-in for half a character
+		return nil, errUTF16
 	}
+
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
 }
@@ -70,23 +72,6 @@ func FirstPEM(text []byte) []byte {
 		}
 	}
 	return append(bytes.Join(lines[max(from, 0):to], []byte("\n")), '\n')
-}
-
-// inUTF8 removes a byte-order mark and converts UTF-16.
-func inUTF8(data []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(data, []byte{0, 0, 0xfe, 0xff}):
-		return nil, errUTF32
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		return fromUTF16(data[2:], binary.LittleEndian)
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		return fromUTF16(data[2:], binary.BigEndian)
-	case startsWithUTF16(data, 1):
-		return fromUTF16(data, binary.LittleEndian)
-	case startsWithUTF16(data, 0):
-		return fromUTF16(data, binary.BigEndian)
-	}
-	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 }
 
 // plain replaces special spaces with normal ones and removes invisible characters, which come with
@@ -142,27 +127,6 @@ func Unwrap(text []byte) []byte {
 	}, text[from:to+1])
 }
 
-func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
-	if len(data)%2 != 0 {
-		return nil, errUTF16
-	}
-	var text []byte
-	for at := 0; at < len(data); at += 2 {
-		r := rune(order.Uint16(data[at:]))
-		if utf16.IsSurrogate(r) { // the first half of a character
-			at += 2
-			if at == len(data) {
-				return nil, errUTF16
-			}
-			if r = utf16.DecodeRune(r, rune(order.Uint16(data[at:]))); r == utf8.RuneError {
-				return nil, errUTF16
-			}
-		}
-		text = utf8.AppendRune(text, r)
-	}
-	return text, nil
-}
-
 // firstInvalid returns the position of the first byte that isn't valid UTF-8, or -1.
 func firstInvalid(data []byte) int {
 	for at := 0; at < len(data); {
@@ -173,11 +137,4 @@ func firstInvalid(data []byte) int {
 		at += size
 	}
 	return -1
-}
-
-// startsWithUTF16 reports whether data begins with two Latin-1 characters in UTF-16. high is the index of a
-// character's high byte, which is zero: 0 for big-endian, 1 for little-endian.
-func startsWithUTF16(data []byte, high int) bool {
-	isLatin1 := func(char []byte) bool { return char[high] == 0 && char[1-high] != 0 }
-	return len(data) >= 4 && isLatin1(data[0:2]) && isLatin1(data[2:4])
 }
