@@ -138,7 +138,8 @@ func (c *callCount) await(destroys int) {
 }
 
 func failures(w *servicetest.World) (messages []string) {
-	for e := range w.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+	for e, err := range w.Service.Store.ReadAll(w.T.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+		sitetest.NoError(w.T, err)
 		var f op.Failed
 		if e.Type == op.TypeFailed && op.Unmarshal(e.Data, &f) == nil {
 			messages = append(messages, f.Message)

@@ -73,7 +73,7 @@ func TestExportAnswersTheAuditorsQuestions(t *testing.T) {
 		{`^web-11 \(qemu 302\) was destroyed outside writ, without approval, by root@pam(?s:.*)kept by alice`},
 		{`^1 destroy without approval, 1 skipped wait, 1 alarm`},
 		{`carol approved .*web-1\b(?s:.*)carol approved .*db-2`, "alice approved"},
-		{`(?is)frozen.*incident.*terraform.* to .*alice.*drill`},
+		{`(?is)frozen.*incident.*also in force.*alice: drill.*terraform`},
 		{`not recorded .*carol was added`},
 		{`terraform .*301/config.*db-2`, "carol"},
 	}
