@@ -312,10 +312,6 @@ linters:
       # A test may check many things in a row.
       - path: _test\.go$
         linters: [gocognit]
-      # Deprecated names must keep working, so tests call them.
-      - path: _test\.go$
-        linters: [staticcheck]
-        text: SA1019.*(leader|period|[Hh]istory)
       # Tests use their own files and random numbers.
       - path: _test\.go$|/(storetest|viewtest|standingtest|proxmoxtest|bubbletest|servicetest|sitetest|golden|durabletest)/
         linters: [gosec]

@@ -13,7 +13,7 @@ const copyFinished = "CopyFinished"
 
 // ErrUnfinished means that the ledger was created with [Options.Unfinished], and that [Store.Finish] hasn't succeeded since.
 var ErrUnfinished = errors.New("the database holds an unfinished copy of a ledger: repeat writ store copy. " +
-	"If its source is lost, see An unfinished copy in docs/installing.md")
+	"If its source is lost, see An unfinished copy in docs/high-availability.md")
 
 // Finish records that a copy is complete. It is idempotent. After an error the outcome is unknown: call it again.
 func (s *Store) Finish(ctx context.Context) error {

@@ -11,7 +11,7 @@ import (
 
 // ErrUnfinished means that the ledger was created with [Options.Unfinished], and that [Store.Finish] hasn't succeeded since.
 var ErrUnfinished = errors.New("the folder holds an unfinished copy of a ledger: repeat writ store copy. " +
-	"If its source is lost, see An unfinished copy in docs/installing.md")
+	"If its source is lost, see An unfinished copy in docs/high-availability.md")
 
 const unfinishedText = "This copy may lack events. Don't delete this file: a writ could run twice. Repeat writ store copy.\n"
 

@@ -88,7 +88,7 @@ func TestRequestsThatCantProceedNeedAttention(t *testing.T) {
 		{Needed: 2, Missing: "2 more", MaySign: []string{"ben"}, RequestedBy: "alice"},
 		{Needed: 1, Missing: "1 more"},
 		{Needed: 1, Missing: "1 more", Status: &request.Status{Phase: request.PhaseStranded}},
-	}, now), "the request of alice, and 1 other request")
+	}), "the request of alice, and 1 other request")
 }
 
 func TestGuestThatCantLeaveNeedsAttention(t *testing.T) {

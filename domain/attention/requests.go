@@ -2,13 +2,12 @@ package attention
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/writ-pve/writ/domain/request"
 )
 
 // OfRequests lists the open requests that too few people can approve.
-func OfRequests(open []request.Request, _ time.Time) (all []Entry) {
+func OfRequests(open []request.Request) (all []Entry) {
 	var hopeless []*request.Request
 	for i := range open {
 		r := &open[i]

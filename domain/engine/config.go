@@ -46,10 +46,6 @@ type Config struct {
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that
 	// wait for their day need it.
 	Started func(ctx context.Context, target op.Target, since host.Since) (string, error)
-	// Launched is like OpLaunched, but doesn't get the op's nonce.
-	//
-	// Deprecated: Use OpLaunched.
-	Launched func(ctx context.Context, in op.Intent) error
 	// OpLaunched is called once an op's request may have reached the host. Its error is only logged. Optional.
 	OpLaunched func(ctx context.Context, n op.Nonce, in op.Intent) error
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.

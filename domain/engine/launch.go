@@ -130,18 +130,14 @@ func (d *departure) onLeaving() error {
 }
 
 func (e *Engine) reportLaunch(a host.Attempt) {
+	if e.cfg.OpLaunched == nil {
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
 	defer cancel()
 
-	var err error
-	if e.cfg.Launched != nil {
-		err = e.cfg.Launched(ctx, a.Intent)
-	}
-	if e.cfg.OpLaunched != nil {
-		err = errors.Join(err, e.cfg.OpLaunched(ctx, a.Nonce, a.Intent))
-	}
-
-	if err != nil {
+	if err := e.cfg.OpLaunched(ctx, a.Nonce, a.Intent); err != nil {
 		e.cfg.Log.Warn("can't update the clients' records after a launch", "class", a.Intent.Class, "err", err)
 	}
 }

@@ -46,7 +46,7 @@ type liveJob struct {
 
 func newLiveJob(j *job.Job) *liveJob {
 	l := &liveJob{job: j, accepted: make(chan struct{}), done: make(chan struct{})}
-	l.voided, l.noteVoided = context.WithCancel(context.Background())
+	l.voided, l.noteVoided = context.WithCancel(context.Background()) //nolint:forbidigo // only a void may end it
 	return l
 }
 

@@ -54,7 +54,7 @@ func TestOutdatedFindsChangesOfOtherInstances(t *testing.T) {
 		"a lone instance":        {historyOf("other al:a ben:b", "me al:a"), "al:a ben:b", ""},
 		"a change in between":    {historyOf("me al:a", "other al:a cy:c", "me al:a cy:c di:d"), "al:a", "is a version that was replaced"},
 	} {
-		if got := c.history.Outdated(policyWith(c.file), "me", firstPolicyAt.AddDate(1, 0, 0)); got != c.want {
+		if got := c.history.LoadObstacle(policyWith(c.file), "me", firstPolicyAt.AddDate(1, 0, 0)).String(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -82,7 +82,7 @@ func TestOutdatedFindsEditOfReplacedVersion(t *testing.T) {
 		"undoes its own change":  {policy("al:a", 2, "100-199", ""), policy("al:a cy:c", 1, "100-199", ""), "me", ""},
 	} {
 		history := gate.History{{Instance: "me", Policy: first}, {Instance: c.by, Policy: c.newest}}
-		if got := history.Outdated(c.file, "me", firstPolicyAt); got != c.want {
+		if got := history.LoadObstacle(c.file, "me", firstPolicyAt).String(); got != c.want {
 			t.Errorf("a file that %s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -18,7 +18,7 @@ func TestReadersOfRequestsAndAlarmsHearWhatNoPersonChose(t *testing.T) {
 		return OfRecycled(r, now)[0]
 	}
 	kept := func(cause bin.Cause) *Notice {
-		return OfKeep(&bin.Kept{Cause: cause}, request.Request{}, signedop.Document{Class: op.GuestDestroy, Target: op.Target{Guest: &guest}})
+		return OfKeepWithWarning(&bin.Kept{Cause: cause}, request.Request{}, signedop.Document{Class: op.GuestDestroy, Target: op.Target{Guest: &guest}}, "")
 	}
 	done := new(op.Succeeded)
 	done.Class, done.Target = op.GuestDestroy, op.Target{Guest: &guest}

@@ -41,7 +41,7 @@ type Host interface {
 type Lister interface {
 	// List returns a page of the requests of a caller, or of all if of is empty, and where the next page begins. Open
 	// requests come first, then the newest. The page covers every event on record. The position is unused.
-	List(ctx context.Context, of string, q Query, _ eventstore.Position) (page []op.Nonce, next string, err error)
+	List(ctx context.Context, of string, q Query) (page []op.Nonce, next string, err error)
 	// Open returns at least all requests that are open when it is called.
 	Open(ctx context.Context) ([]op.Nonce, error)
 }

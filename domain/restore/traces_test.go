@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
@@ -75,23 +74,5 @@ func TestOnlyAcceptedTracesOfTheServiceUserAreRewritten(t *testing.T) {
 	traces.MaintainAccepted("writ@pve")
 	if err := traces.Sync(t.Context(), true); err != nil || !maps.Equal(onHost, tokens{own: true}) {
 		t.Errorf("got %v, %v; want only %s", onHost, err, own)
-	}
-}
-
-func TestDeprecatedTracesFindEarlierKeepWithoutIndex(t *testing.T) {
-	ctx, ledger, onHost := t.Context(), storetest.NewMemory("0123456789abcdef"), tokens{}
-	stream := bin.GuestStream(100)
-	_, err := journal.NewAppender(ledger, stream).Append(ctx, stream, bin.TypeKept, func(uint64) ([]byte, error) { return []byte("{}"), nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	traces, err := leader.NewTraces(ctx, ledger, onHost, leader.Provenance{}, leader.Detection{})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	if err := traces.Sync(ctx, true); err != nil || len(onHost) != 1 {
-		t.Errorf("got %v, %v; want the keep's trace", onHost, err)
 	}
 }

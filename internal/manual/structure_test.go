@@ -19,10 +19,8 @@ func pagesIn(t *testing.T, dir string) []string {
 	return pages
 }
 
-// manualPages returns the guides, the reference and the design. It leaves out operating.md, which only redirects the readers of
-// a released message.
+// manualPages returns the guides, the reference and the design.
 func manualPages(t *testing.T) []string {
 	t.Helper()
-	pages := slices.Concat(pagesIn(t, "."), pagesIn(t, "guides"))
-	return slices.DeleteFunc(pages, func(page string) bool { return page == "operating.md" })
+	return slices.Concat(pagesIn(t, "."), pagesIn(t, "guides"))
 }

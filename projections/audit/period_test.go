@@ -488,7 +488,7 @@ func TestParseScope(t *testing.T) {
 		{"01.10.2026", ""}:                `from: "01.10.2026" is neither a date such as 2026-10-01`,
 		{"2026-10-01", "2026-10-01"}:      "until: 2026-10-01 is not after 2026-10-01",
 	} {
-		s, err := period.ParseScope(in[0], in[1], 0)
+		s, err := period.ParseScopeAt(in[0], in[1], 0, time.Time{})
 		got := s.Period()
 		if err != nil {
 			got = err.Error()

@@ -79,7 +79,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 type List struct{ view *projections.Runner }
 
 // New returns the list of a view whose projection is View.
-func New(view *projections.Runner, _ eventstore.Reader) *List { return &List{view: view} }
+func New(view *projections.Runner) *List { return &List{view: view} }
 
 // Streams returns the streams of all guests that need care at a time, in order.
 func (l *List) Streams(ctx context.Context, now time.Time) (all []string, err error) {

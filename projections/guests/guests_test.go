@@ -128,7 +128,7 @@ func (l *ledger) everyState() {
 func TestStreamsListsGuestsThatNeedCare(t *testing.T) {
 	l := newLedger(t)
 	l.everyState()
-	list := guests.New(l.view(), l)
+	list := guests.New(l.view())
 	l.wait(107, stay) // which the view lacks
 	for later, want := range map[time.Duration][]string{
 		0:              {"guest-100", "guest-101", "guest-102", "guest-103", "guest-105", "guest-106", "guest-107"},

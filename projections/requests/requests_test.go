@@ -34,11 +34,11 @@ func listOf(t *testing.T, store eventstore.Store) *requests.List {
 }
 
 // all turns the pages.
-func all(t *testing.T, l *requests.List, of string, q request.Query, newest eventstore.Position) []op.Nonce {
+func all(t *testing.T, l *requests.List, of string, q request.Query) []op.Nonce {
 	t.Helper()
 	var found []op.Nonce
 	for {
-		page, next, err := l.List(t.Context(), of, q, newest)
+		page, next, err := l.List(t.Context(), of, q)
 		if err != nil || len(page) > q.Limit {
 			t.Fatalf("got %d requests, %v", len(page), err)
 		}
@@ -73,7 +73,7 @@ func TestListOrder(t *testing.T) {
 	made[2].Withdrawn("bot")
 	made[5].Expired()
 	made[4].Approved("bob", signer(t))
-	newest := made[3].Write("RequestPraised", []byte(`{}`)).Position // by a newer program: it stays where it was
+	made[3].Write("RequestPraised", []byte(`{}`)) // by a newer program: it stays where it was
 
 	for name, x := range map[string]struct {
 		of    string
@@ -90,7 +90,7 @@ func TestListOrder(t *testing.T) {
 		"of a stranger":  {"bo", "", nil},
 	} {
 		for limit := 1; limit < 8; limit++ {
-			if got := all(t, l, x.of, request.Query{State: x.state, Limit: limit}, newest); !slices.Equal(got, x.want) {
+			if got := all(t, l, x.of, request.Query{State: x.state, Limit: limit}); !slices.Equal(got, x.want) {
 				t.Errorf("%s, %d a page: got %v, want %v", name, limit, got, x.want)
 			}
 		}
@@ -99,7 +99,7 @@ func TestListOrder(t *testing.T) {
 		t.Errorf("open: got %v, %v", open, err)
 	}
 	for _, cursor := range []string{"x", "o12", "e" + string(make([]byte, 32)), "oZZ", "é"} {
-		if _, _, err := l.List(t.Context(), "", request.Query{After: cursor, Limit: 1}, 0); err == nil {
+		if _, _, err := l.List(t.Context(), "", request.Query{After: cursor, Limit: 1}); err == nil {
 			t.Errorf("the cursor %q was taken", cursor)
 		}
 	}

@@ -107,7 +107,7 @@ func (l lister) Open(ctx context.Context) (all []op.Nonce, _ error) {
 	return all, nil
 }
 
-func (l lister) List(ctx context.Context, _ string, _ request.Query, _ eventstore.Position) ([]op.Nonce, string, error) {
+func (l lister) List(ctx context.Context, _ string, _ request.Query) ([]op.Nonce, string, error) {
 	all, err := l.Open(ctx)
 	return all, "", err
 }

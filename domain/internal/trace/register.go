@@ -21,20 +21,6 @@ const MaxRevocations = 500
 
 var errMissing = errors.New("a trace is missing")
 
-// Witness makes sure that the host has a trace of an event, and removes the traces that are then redundant. It is idempotent, and
-// calls may be concurrent or out of order.
-func Witness(
-	ctx context.Context, store eventstore.Reader, register host.Entries, accepted map[string]eventstore.Position,
-	stream string, revision uint64,
-) error {
-	trace, err := traceAt(ctx, store, stream, revision)
-	if err != nil {
-		return err
-	}
-	_, err = newRegister(store, register, accepted).ensure(ctx, []Trace{trace}, true)
-	return err
-}
-
 // A register reads and writes the host's traces. It is not safe for concurrent use.
 type register struct {
 	store    eventstore.Reader

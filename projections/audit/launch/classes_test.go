@@ -45,7 +45,7 @@ func TestBothFormsOfTheBinsWrites(t *testing.T) {
 				Node: "pve1", Observed: op.Observed{Node: "pve1"},
 				Request: op.Request{Method: "PUT", Path: "/nodes/pve1/qemu/105/config", Query: query},
 			}
-			if got := RequestMismatch(&op.Started{Intent: in}, l); (got == "") != sound {
+			if got := CompareRequest(&op.Started{Intent: in}, l).String(); (got == "") != sound {
 				t.Errorf("%s %s: got %q, want it sound: %t", class, query, got, sound)
 			}
 		}
@@ -63,7 +63,7 @@ func TestIdentityMismatchIsOnlySentIfSigned(t *testing.T) {
 		for query, sent := range map[string]bool{plain: false, "allow-identity-mismatch=1&" + plain: true} {
 			l := &op.Launching{Node: "pve1", Observed: op.Observed{Node: "pve1"}}
 			l.Request = op.Request{Method: "POST", Path: "/nodes/pve1/qemu", Query: query}
-			if why := RequestMismatch(&op.Started{Intent: in}, l); (why == "") != (sent == signed) {
+			if why := CompareRequest(&op.Started{Intent: in}, l).String(); (why == "") != (sent == signed) {
 				t.Errorf("signed %v, sent %v: got the finding %q", signed, sent, why)
 			}
 		}

@@ -1,5 +1,5 @@
 // Settles an operation whose outcome is unknown: people look, say what became of it, and sign that.
-// The service keeps the first signatures. #/settle/NONCE/RESOLUTION is a link from a released version, which holds them.
+// The service keeps the first signatures.
 
 import { nextStep, optionOf, whyInFlight } from '../advice.js';
 import { textOf } from '../api.js';
@@ -19,13 +19,12 @@ import { fullStop, listText, named, orderText, plain, questionText, targetText }
 
 const validFor = 3600; // seconds
 
-export async function show(place, [nonce, handedOn], context) {
+export async function show(place, [nonce], context) {
   const { get, post, session } = context;
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, hasSigned: false };
   const typed = {}; // the reader's own input. Nothing else ever writes to it.
-  if (handedOn) state.draft = await draftOf(envelopeOf(handedOn), nonce);
   let item, answers, policy, roles, order;
 
   await context.follow(look);
@@ -40,7 +39,7 @@ export async function show(place, [nonce, handedOn], context) {
 
     // Add new signatures to what the reader sees. Don't replace it with another resolution, nor the form: they may be about to sign.
     const shown = state.draft, stored = shown ? storedOf(shown) : isFirst && answers.length === 1 && answers[0];
-    const now = stored && !handedOn && await draftOf(stored.envelope, nonce);
+    const now = stored && await draftOf(stored.envelope, nonce);
     if (now && state.draft === shown) Object.assign(state, { draft: now, own: false });
 
     if (answers.some(a => a.signed_by.includes(me))) state.hasSigned = true;
@@ -285,7 +284,7 @@ export async function show(place, [nonce, handedOn], context) {
   // isStale reports whether something has happened to the operation since. The service only sends resolutions that still fit.
   function isStale(draft) {
     const { attempt, revision } = draft.said;
-    return state.own || handedOn ? attempt !== item.attempt || revision !== item.revision : !storedOf(draft);
+    return state.own ? attempt !== item.attempt || revision !== item.revision : !storedOf(draft);
   }
 
   function decide(draft) {
@@ -373,25 +372,11 @@ function ignoreNotFound(problem) {
   if (problem.status !== 404) throw problem;
 }
 
-// envelopeOf reads the resolution in a link.
-function envelopeOf(text) {
-  try {
-    const bytes = fromBase64(text.replaceAll('-', '+').replaceAll('_', '/'));
-    const { payload, payloadType, signatures } = JSON.parse(new TextDecoder().decode(bytes));
-    if (payloadType !== resolutions.type || !signatures.every(s => typeof s.keyid === 'string' && typeof s.sig === 'string')) {
-      throw new Error();
-    }
-    return { payload, payloadType, signatures: signatures.map(({ keyid, sig }) => ({ keyid, sig })) };
-  } catch {
-    throw Object.assign(new Error('The link is damaged. Ask for the whole link again.'), { status: 400 });
-  }
-}
-
 // draftOf reads a resolution from the exact bytes that are signed.
 async function draftOf(envelope, nonce) {
   const payload = fromBase64(envelope.payload), said = readResolution(payload);
   if (said.nonce !== nonce) {
-    throw Object.assign(new Error('The resolution is about another operation than the link says.'), { status: 400 });
+    throw Object.assign(new Error('The resolution is about another operation.'), { status: 400 });
   }
   return { envelope, said, digest: hex(await sha256(payload)) };
 }

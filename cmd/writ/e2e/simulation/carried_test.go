@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/restore"
 )
 
 // carry plays one carried history to its end.
@@ -86,7 +87,7 @@ func (p *process) carried(guard *leader.Detection) (asked, map[op.Class]host.Exe
 		if err != nil {
 			return nil, err
 		}
-		return leader.Unwitnessed(ctx, p.copy.memory, found)
+		return restore.Unwitnessed(ctx, p.copy.memory, found)
 	}
 	guard.HostTime = func(ctx context.Context) (time.Time, error) { return h.Time(asking(ctx, "ask for", "the time")) }
 	if r := h.Register(); r != nil {

@@ -8,13 +8,31 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/restore"
 	"github.com/writ-pve/writ/domain/standing"
 )
+
+// witness leaves the trace of an event on the host, as the service does. Its index leads to no earlier events.
+func (s *sim) witness(ctx context.Context, store journal.Ledger, entries host.Entries, stream string, revision uint64) error {
+	noEarlier := func(ctx context.Context) ([]restore.TraceRef, eventstore.Position, error) {
+		end, err := store.Newest(ctx)
+		return nil, end, err
+	}
+
+	traces, err := restore.NewTraces(ctx, store, entries, s.accepted, noEarlier)
+	if err != nil {
+		return err
+	}
+	if err := traces.Add(ctx, stream, revision); err != nil {
+		return err
+	}
+	return traces.Sync(ctx, true)
+}
 
 // serveRequests opens the request desk of a process.
 func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked) {
@@ -26,7 +44,7 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			if s.requests.old {
 				return nil
 			}
-			err := leader.Witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), s.accepted, stream, revision)
+			err := s.witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), stream, revision)
 			if err == nil && s.requests.losesKeep {
 				s.after(time.Second, func() { s.requests.loseKeep(stream, revision) })
 			}
@@ -65,7 +83,7 @@ func (l openRequests) Open(ctx context.Context) (open []op.Nonce, err error) {
 	return open, err
 }
 
-func (l openRequests) List(ctx context.Context, _ string, q request.Query, _ eventstore.Position) (open []op.Nonce, _ string, err error) {
+func (l openRequests) List(ctx context.Context, _ string, q request.Query) (open []op.Nonce, _ string, err error) {
 	if q.Guest != "" {
 		all, err := l.ofGuest(ctx, q.Guest)
 		return all, "", err

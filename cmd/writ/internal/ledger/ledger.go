@@ -212,7 +212,7 @@ func Create(ctx context.Context, dir string, id eventstore.LedgerID, db config.E
 
 	err = createWithin(ctx, createTimeout, o, id)
 	if errors.Is(err, esdb.ErrExists) {
-		err = fmt.Errorf("%w: to add an instance, copy the files of another one (docs/installing.md, Add an instance)", err)
+		err = fmt.Errorf("%w: to add an instance, copy the files of another one (docs/high-availability.md, Add an instance)", err)
 		err = errors.Join(err, durable.Remove(mark))
 	}
 	if err != nil {

@@ -105,7 +105,7 @@ func copyEvents(ctx context.Context, source, target *Ledger, progress func(event
 		return report, errors.Join(err, unknown)
 	case stillOpen:
 		return report, fmt.Errorf("%w. The source is still open: copy it to an empty target. "+
-			"If a service has run operations on this target, first see An unfinished copy in docs/installing.md", err)
+			"If a service has run operations on this target, first see An unfinished copy in docs/high-availability.md", err)
 	}
 	return report, fmt.Errorf("%w. The source is closed, so keep this target: it may hold the only record of newer operations. "+
 		"If the service refuses it, run writ store accept-rollback on it", err)

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
 	"github.com/writ-pve/writ/domain/engine"
@@ -92,6 +93,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	l.prepare = map[string][]func() error{
 		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build}, "refusals": {refused.build},
 		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},
+		"bin":    {asked.build, inFlight.build},
 		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
 
@@ -105,6 +107,9 @@ func (l *Ledger) assemble(ctx context.Context) error {
 			}
 			return status.New(statuses.Runner).OnGuest(ctx, vmid, since)
 		},
+		UnfinishedOn: func(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
+			return orderview.Unfinished(ctx, requests.New(asked.Runner, l.store), inFlight.Runner, l.Time, wanted)
+		},
 		OpsIn: func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error) {
 			if err := statuses.build(); err != nil {
 				return nil, err
@@ -115,7 +120,7 @@ func (l *Ledger) assemble(ctx context.Context) error {
 			if err := waiting.build(); err != nil {
 				return nil, err
 			}
-			return guests.New(waiting.Runner, l.store).Streams(ctx, l.Time)
+			return guests.New(waiting.Runner).Streams(ctx, l.Time)
 		},
 	})
 	if err != nil {

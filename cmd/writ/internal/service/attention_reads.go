@@ -113,7 +113,7 @@ func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 	open, err := l.service.Desk.ListOpen(ctx)
 	statuses, unread := l.unfinishedOrders(ctx, open)
 	dropped, unlisted := l.service.droppedCalls(ctx)
-	all = slices.Concat(all, attention.OfRequests(open, l.now), attention.OfOverdue(statuses, l.now), attention.OfDroppedCalls(dropped, l.now))
+	all = slices.Concat(all, attention.OfRequests(open), attention.OfOverdue(statuses, l.now), attention.OfDroppedCalls(dropped, l.now))
 	return all, cmp.Or(err, unread, unlisted)
 }
 

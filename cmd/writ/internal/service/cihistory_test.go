@@ -259,7 +259,7 @@ type noRequests struct{}
 
 func (noRequests) Open(context.Context) ([]op.Nonce, error) { return nil, nil }
 
-func (noRequests) List(context.Context, string, request.Query, eventstore.Position) ([]op.Nonce, string, error) {
+func (noRequests) List(context.Context, string, request.Query) ([]op.Nonce, string, error) {
 	return nil, "", nil
 }
 

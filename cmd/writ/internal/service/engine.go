@@ -91,7 +91,7 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,
 		Log:               s.opts.Log,
-		Pending:           recoveryqueue.InFlight(s.Store, s.views.of(&recoveryqueue.Queue{})),
+		Pending:           recoveryqueue.InFlight(s.views.of(&recoveryqueue.Queue{})),
 		OpLaunched:        client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteOp,
 		StandingOrders:    s.standingOrders,
 		Waits:             request.WaitsIn(store),

@@ -56,7 +56,7 @@ func TestReadersMissNothingWhileViewsLag(t *testing.T) {
 				t.Errorf("views %s late: got %v, %v, want the op in flight", late, nonces, err)
 			}
 			requesttest.NewStory(t, m, viewtest.Nonce(2)).Made("bot", "alice")
-			if page, _, err := requests.New(s.views.of(requests.View{}), s.Store).List(ctx, "", request.Query{Limit: 1}, 0); len(page) != 1 || err != nil {
+			if page, _, err := requests.New(s.views.of(requests.View{}), s.Store).List(ctx, "", request.Query{Limit: 1}); len(page) != 1 || err != nil {
 				t.Errorf("views %s late: got %v, %v, want the new request", late, page, err)
 			}
 			viewtest.NewStory(t, m, viewtest.Nonce(3)).Voided()

@@ -49,7 +49,7 @@ func TestTakeoverSeesOpsThatViewLacks(t *testing.T) {
 			viewtest.NewMemory(), &recoveryqueue.Queue{}, slog.New(slog.DiscardHandler))
 		ended := make(chan struct{})
 		go func() { defer close(ended); _ = feed.Run(ctx) }()
-		pending := recoveryqueue.InFlight(m, feed)
+		pending := recoveryqueue.InFlight(feed)
 		if _, err := pending(ctx); err != nil { // caught up
 			t.Fatal(err)
 		}

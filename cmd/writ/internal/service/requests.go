@@ -11,10 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
@@ -49,7 +47,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		Pins: s.Host, AllUpgraded: s.instances.checkAllUpgraded,
 		AwaitRequests: s.views.of(requests.View{}).WaitCaughtUp,
 		Guests: func(ctx context.Context) ([]string, error) {
-			return guests.New(s.views.of(guests.View{}), s.Store).Streams(ctx, clock.System{}.Now())
+			return guests.New(s.views.of(guests.View{})).Streams(ctx, clock.System{}.Now())
 		},
 		Ended:     orderview.Reader(s.views.of(orderview.View{}), s.Store),
 		Attempted: ops.Attempted, Unsuccessful: ops.Unsuccessful, Repeats: s.clients.Repeats,
@@ -104,25 +102,7 @@ func (s *Service) droppedCalls(ctx context.Context) (map[string][]time.Time, err
 	return requests.New(s.views.of(requests.View{}), s.Store).DroppedCalls(ctx)
 }
 
-// unfinishedOn lists the open calls on some targets, and then their ops in flight, so that it can't miss a call that becomes an op.
 func (s *Service) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
-	calls, err := requests.New(s.views.of(requests.View{}), s.Store).OpenCallsOn(ctx, clock.System{}.Now(), wanted)
-
-	var items []recoveryqueue.Item
-	unread := s.views.of(&recoveryqueue.Queue{}).ReadCurrent(ctx, func(view projections.ViewReader, _ eventstore.Cursor) (err error) {
-		items, err = recoveryqueue.New(view).List(ctx)
-		return err
-	})
-
-	var nonces []op.Nonce
-	for _, item := range items {
-		isTargetUnknown := item.Target == op.Target{}
-		if item.Nonce != "" && (isTargetUnknown || wanted(item.Target)) {
-			nonces = append(nonces, item.Nonce)
-		}
-	}
-	for _, call := range calls {
-		nonces = append(nonces, call.Nonce)
-	}
-	return nonces, cmp.Or(err, unread)
+	calls := requests.New(s.views.of(requests.View{}), s.Store)
+	return orderview.Unfinished(ctx, calls, s.views.of(&recoveryqueue.Queue{}), clock.System{}.Now(), wanted)
 }

@@ -165,7 +165,7 @@ func restart(b *testing.B, dir string, began time.Time) (accounted, surveyed tim
 		Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(benchLedger)}, Instance: "bench"}, Store: w.store,
 		Policies: engine.NewPolicyBook(w.store, journal.Identity{}, clock.System{}), Host: rememberingHost{},
 		Executors: map[op.Class]host.Executor{op.GuestDestroy: rememberingHost{}},
-		Clock:     clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler), Pending: recoveryqueue.InFlight(w.store, w.feed),
+		Clock:     clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler), Pending: recoveryqueue.InFlight(w.feed),
 	})
 	if err != nil {
 		b.Fatal(err)

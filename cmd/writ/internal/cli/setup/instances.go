@@ -29,7 +29,7 @@ func (a *app) checkAlone(ctx context.Context, c *config.Config, advice string) e
 }
 
 func (a *app) checkUndoIsAlone(ctx context.Context, c *config.Config) error {
-	advice := fmt.Sprintf("To retire only this instance, stop its service (docs/installing.md, Retire an instance). "+
+	advice := fmt.Sprintf("To retire only this instance, stop its service (docs/high-availability.md, Retire an instance). "+
 		"To remove writ, stop the other instances first.\n"+
 		"An instance that has crashed counts for %d minutes, and a leader until the service here has taken over",
 		int(instances.SilentAfter.Minutes()))
