@@ -278,6 +278,10 @@ func (w *world) order(class op.Class, vmid int) *order {
 		Role: "operator", RequestedBy: "alice", NotBefore: s.start.Add(-time.Hour).UTC(),
 		ExpiresAt: s.start.Add(lives).UTC(), Reason: "it is time",
 	}
+	// A calm order must succeed, so it can't claim to be older than its container.
+	if s.calm && kindOf(vmid) == pvesim.LXC && d.ExpiresAt.After(s.now()) {
+		d.NotBefore = s.now().UTC().Truncate(time.Second)
+	}
 	o := &order{nonce: d.Nonce, doc: d, vmid: vmid, audience: s.audience, prize: prize}
 	who := []signedop.Signer{alice, bob, bob, mallory}[[]int{0, 0, 0, 0, 1, 1, 1, 1, 2, 3}[s.rng.upTo(10)]]
 	o.hostile = who == mallory
