@@ -2,6 +2,7 @@ package interrupts_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -27,10 +28,14 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/people"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 func TestMain(m *testing.M) {
@@ -54,9 +59,21 @@ func step(name string) {
 // A folderDatabase is a site's ledger, opened through the configuration of a database. That makes its appends steps.
 type folderDatabase struct{ *pebblestore.Store }
 
-func openFolderAsDatabase(_ context.Context, o esdb.Options) (ledger.Database, error) {
+func openFolderAsDatabase(ctx context.Context, o esdb.Options) (ledger.Database, error) {
 	store, err := pebblestore.Open(o.Username, pebblestore.Options{})
-	return folderDatabase{store}, err
+	if err != nil {
+		return nil, err
+	}
+
+	// A service only resigns on a database. Without that, each command would listen for its heartbeats for a whole lease.
+	last, err := leader.OnRecord(ctx, store, "lab")
+	if err == nil && last != "" && last != leader.ByAcceptRollback {
+		err = leader.Vacate(ctx, store, journal.Identity{Site: gate.Site{Agent: "lab"}, Instance: last}, clock.System{})
+	}
+	if err != nil {
+		return nil, errors.Join(err, store.Close())
+	}
+	return folderDatabase{store}, nil
 }
 
 func (folderDatabase) Name() string                 { return ledger.EmbeddedName }
