@@ -57,7 +57,7 @@ func (g *Gateway) spareSelf(w http.ResponseWriter, r *http.Request, c call.Call,
 
 	maySuspend := needOnGuest(v.Suspends, "VM.PowerMgmt")
 	if strings.Contains(v.Row.Path, "/agent") {
-		maySuspend = needOnGuest(v.Suspends, "VM.PowerMgmt", "VM.GuestAgent.Unrestricted", "VM.Monitor")
+		maySuspend = needOnGuest(v.Suspends, "VM.PowerMgmt", "VM.GuestAgent.FileSystemMgmt", "VM.GuestAgent.Unrestricted", "VM.Monitor")
 	}
 	if err := g.cfg.Callers.meets(r.Context(), r, maySuspend); err != nil {
 		refuseCaller(w, c, err)

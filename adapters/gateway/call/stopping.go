@@ -66,6 +66,8 @@ func forNoGuest(h Host) (Verdict, error) {
 }
 
 // suspends passes, because the guest loses nothing. It names the guest, which may be the one that writ runs in.
+//
+// Freezing its file systems counts too: the gateway would have to record the thaw on a frozen disk before it could pass it on.
 func suspends(m matched) Verdict {
 	id, _ := strconv.Atoi(m.named["vmid"]) // the host refuses anything but a number
 	return Verdict{Kind: Passes, Suspends: id}

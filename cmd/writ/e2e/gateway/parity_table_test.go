@@ -124,7 +124,7 @@ var stopRefusals = []refusal{
 		says: `use its own Pause or Hibernate`, example: "POST /nodes/pve1/suspendall vms=401",
 	},
 	{
-		call: "Pausing or suspending a guest that `writ` runs in, also through its agent", why: "The gateway would stop, too",
+		call: "Pausing, suspending or freezing a guest that `writ` runs in, also through its agent", why: "The gateway would stop, too",
 		instead: "Do it at the host, with `writ` stopped",
 		says:    `writ itself runs in`, example: "POST /nodes/pve1/qemu/403/status/suspend todisk=1",
 	},

@@ -134,6 +134,8 @@ func TestOwnGuestIsNeitherPausedNorSuspended(t *testing.T) {
 			{"qemu/911/status/suspend", ""},
 			{"qemu/911/status/suspend", "todisk=1"},
 			{"qemu/911/agent", "command=suspend-ram"},
+			{"qemu/911/agent", "command=fsfreeze-freeze"},
+			{"qemu/911/agent/fsfreeze-freeze", ""},
 			{"qemu/911/agent/suspend-disk", ""},
 			{"qemu/911/agent/suspend-hybrid", ""},
 			{"qemu/911/agent/suspend-ram", ""},
