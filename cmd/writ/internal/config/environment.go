@@ -31,7 +31,6 @@ const (
 	URLVariable       = EnvPrefix + "URL"        // where the service is
 	TokenFileVariable = EnvPrefix + "TOKEN_FILE" // the bearer token to show it
 	TokenVariable     = EnvPrefix + "TOKEN"      // the token itself, for the service of URLVariable
-	CIVariable        = EnvPrefix + "CI"         // has no effect; released versions tolerate it
 	TestPrefix        = EnvPrefix + "TEST_"      // what only tests read
 )
 
@@ -51,7 +50,7 @@ func (c *Config) ApplyEnviron(environ []string) (from map[string]string, err err
 		}
 
 		switch name {
-		case PathVariable, URLVariable, TokenFileVariable, TokenVariable, CIVariable:
+		case PathVariable, URLVariable, TokenFileVariable, TokenVariable:
 			continue
 		case secretVariable, passwordVariable, wipePasswordVariable:
 			if value == "" {
