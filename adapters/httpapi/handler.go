@@ -80,7 +80,7 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 		route.SendProblem(w, p, a.Log)
 		return
 	}
-	route.SendProblem(w, route.NewProblem(http.StatusNotFound, route.NotFound, "no such path; see /openapi.json"), a.Log)
+	route.SendProblem(w, route.NewProblem(http.StatusNotFound, route.NotFound, route.NoSuchPath), a.Log)
 }
 
 func (a *API) recover(w *route.Recorder, r *http.Request) {

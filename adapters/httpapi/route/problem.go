@@ -55,6 +55,9 @@ const (
 	Internal       = "internal"         // internal error
 )
 
+// NoSuchPath is the detail of the problem for an unknown path. Never reword it: newer commands recognise an older service by it.
+const NoSuchPath = "no such path; see /openapi.json"
+
 const (
 	maxErrors = 20
 	maxText   = 300

@@ -9,10 +9,10 @@ import (
 )
 
 func TestFreezeWarnsIfNoRoleCanEndIt(t *testing.T) {
-	for want, unfreezes := range map[string]*bool{"Roles that can end a freeze": new(true), "Warning": new(false), "": nil} {
+	for want, unfreezes := range map[string]*bool{"Roles that can end a freeze": new(true), "Warning": new(false), "too old": nil} {
 		var said strings.Builder
 		admin.PrintUnfreezeRoles(&said, []httpapi.PolicyRole{{Name: "owner", Unfreezes: unfreezes}})
-		if got, _, _ := strings.Cut(said.String(), ":"); got != want {
+		if !strings.Contains(said.String(), want) {
 			t.Errorf("got %q, want %q", said.String(), want)
 		}
 	}

@@ -19,11 +19,11 @@ const RestoreNote = "writ was restored from a backup, and may have lost this ord
 
 // MentionRestore adds to the error for an unknown short id that the ledger was restored, if it was.
 func (c *Client) MentionRestore(ctx context.Context, unknown error) error {
-	ctx, cancel := context.WithTimeout(Once(ctx), searchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 
 	anyNonce := strings.Repeat("0", op.MinNonceDigits) // the answer for every nonce shows a restore
-	answer, _ := c.IsApplied(ctx, anyNonce, nil)
+	answer, _ := c.Once().IsApplied(ctx, anyNonce, nil)
 	if !answer.WasRestored() {
 		return unknown
 	}

@@ -19,11 +19,11 @@ const (
 	firstBurst = route.MinUrgentRate * 3 / 2
 )
 
-type recordOnlyKey struct{}
-
-// RecordOnly returns a context under which the service answers as soon as a cancellation is on record. Older services ignore that.
-func RecordOnly(ctx context.Context) context.Context {
-	return context.WithValue(ctx, recordOnlyKey{}, true)
+// RecordingOnly returns a client that asks the service to answer as soon as a cancellation is on record. Older services ignore that.
+func (c *Client) RecordingOnly() *Client {
+	copied := *c
+	copied.recordOnly = true
+	return &copied
 }
 
 // CallEach calls a function for each item, in their order, and waits for all. The calls overlap, because one guest may be busy with an

@@ -16,8 +16,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/client"
@@ -28,7 +28,7 @@ import (
 // MaxReplyBytes bounds the size of replies.
 const MaxReplyBytes = 16 << 20
 
-// A Client calls a service. It sends each request once: only the caller knows whether retrying is
+// A Client calls a service. It sends each request once, unless it is [Client.Insisting]: only the caller knows whether retrying is
 // safe.
 type Client struct {
 	Base   string
@@ -40,6 +40,12 @@ type Client struct {
 	// packaged means that the service is this machine's, and that systemd runs it.
 	packaged bool
 	canActAs bool // see CanActAs
+
+	// Options. Each has a method that returns a copy of the client.
+	urgent     bool
+	insistence *insistence // nil: no call is repeated
+	recordOnly bool
+	reads      *sync.Map // of *sharedRead by path; nil: no read is shared
 }
 
 func newHTTP(t *http.Transport) *http.Client {
@@ -54,18 +60,16 @@ type Reply struct {
 	Problem *route.Problem
 }
 
-// Do sends one request, unless ctx comes from Insist. After an error it is unknown whether the service received it.
-func (c *Client) Do(ctx context.Context, method, path string, body any) (Reply, error) {
-	for {
-		began := time.Now()
-		r, err := c.DoWith(ctx, http.Header{}, method, path, body)
-		if !awaitRepeat(ctx, r.Problem, began) {
-			return r, err
-		}
-	}
+// Do sends a request. After an error it is unknown whether the service received it.
+func (c *Client) Do(ctx context.Context, method, path string, body any) (r Reply, err error) {
+	c.insistence.repeat(ctx, func() *route.Problem {
+		r, err = c.DoWith(ctx, http.Header{}, method, path, body)
+		return r.Problem
+	})
+	return r, err
 }
 
-// DoWith is Do with more headers, such as Idempotency-Key.
+// DoWith is Do with more headers, such as Idempotency-Key. It never repeats the request.
 func (c *Client) DoWith(ctx context.Context, header http.Header, method, path string, body any) (Reply, error) {
 	var send io.Reader
 	if body != nil {
@@ -95,10 +99,10 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		return nil, err
 	}
 	req.Header = header
-	if ctx.Value(urgentKey{}) != nil {
+	if c.urgent {
 		req.Header.Set(route.UrgentHeader, "true")
 	}
-	if ctx.Value(recordOnlyKey{}) != nil {
+	if c.recordOnly {
 		req.Header.Set("Prefer", route.RespondAsync)
 	}
 	if c.token != nil {
@@ -157,6 +161,7 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 			return Reply{}, fmt.Errorf("ask %s: %w (%s)", c.Base, errForeignAnswer, resp.Status)
 		}
 		r.Problem.RetryAfter(int(route.RetryAfterIn(resp.Header).Seconds()))
+		renameIfTooOld(r.Problem)
 
 		_, encoded, _ := strings.Cut(path, "?")
 		query, _ := url.ParseQuery(encoded) // only used to quote a wrong value
@@ -192,11 +197,11 @@ func (c *Client) readReply(path string, resp *http.Response, data []byte) (Reply
 // errForeignAnswer means that another server has answered, such as a proxy whose service is down.
 var errForeignAnswer = errors.New("the answer is not one of writ's")
 
-// WarnIfUnavailable adds a warning to an error if the service wasn't reached, or has failed.
+// WarnIfUnavailable adds a warning to an error if the service wasn't reached, has failed, or is too old.
 func WarnIfUnavailable(err error, warning string) error {
 	p, answered := errors.AsType[*route.Problem](err)
 	unreached := errors.As(err, new(net.Error)) || errors.Is(err, errForeignAnswer)
-	if unreached || (answered && p.Status >= http.StatusInternalServerError) {
+	if unreached || IsTooOld(err) || (answered && p.Status >= http.StatusInternalServerError) {
 		return fmt.Errorf("%w\n%s", err, warning)
 	}
 	return err

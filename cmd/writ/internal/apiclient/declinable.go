@@ -13,7 +13,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -115,8 +114,9 @@ func (c *Client) listOrdersOfGuest(ctx context.Context, guest string, askHost bo
 		all = append(all, NamedOrder{Nonce: op.Nonce(open.Nonce), Class: open.Class, Target: open.Target, Name: open.Name})
 
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(Once(ctx), searchTimeout)
+		ctx, cancel = context.WithTimeout(ctx, searchTimeout)
 		defer cancel()
+		c = c.Once()
 	}
 
 	others, err := c.declinable(ctx, guest)
@@ -137,13 +137,10 @@ func (c *Client) listOrdersOfGuest(ctx context.Context, guest string, askHost bo
 	return all, nil
 }
 
-// declinable returns no orders if the caller may not list them, or if the service is too old. Such a service takes
-// the path's last word for a wrong id.
+// declinable returns no orders if the caller may not list them.
 func (c *Client) declinable(ctx context.Context, guest string) ([]request.Status, error) {
 	list, err := get[requests.DeclinableList](ctx, c, "/v1/orders/declinable?guest="+url.QueryEscape(guest))
-
-	cantList := []int{http.StatusForbidden, http.StatusNotFound, http.StatusUnprocessableEntity}
-	if p, ok := errors.AsType[*route.Problem](err); ok && slices.Contains(cantList, p.Status) {
+	if hasStatus(err, http.StatusForbidden) {
 		return nil, nil
 	}
 	return list.Orders, err
@@ -151,10 +148,10 @@ func (c *Client) declinable(ctx context.Context, guest string) ([]request.Status
 
 // declinableUnderOldName finds the orders of a guest that was renamed since. It finds none without the host.
 func (c *Client) declinableUnderOldName(ctx context.Context, name string) ([]request.Status, error) {
-	brief, cancel := context.WithTimeout(Once(ctx), searchTimeout)
+	brief, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 
-	guests, _ := c.FindGuests(brief, name)
+	guests, _ := c.Once().FindGuests(brief, name)
 	if len(guests) == 0 {
 		return nil, nil
 	}

@@ -28,25 +28,35 @@ type insistence struct {
 	until time.Time // zero before the first failure
 }
 
-type (
-	insistenceKey struct{}
-	urgentKey     struct{}
-)
-
-// Insist returns a context for a command that says no, and is safe to repeat. Its calls are urgent. While the service is
+// Insisting returns a client for a command that says no, and is safe to repeat. Its calls are urgent. While the service is
 // busy or its ledger is unavailable, they are repeated, for a minute in all. People read the warning at the first failure.
-func Insist(ctx context.Context, c *console.Console, warning string) context.Context {
-	ctx = context.WithValue(ctx, urgentKey{}, true)
-	return context.WithValue(ctx, insistenceKey{}, &insistence{console: c, warning: warning})
+func (c *Client) Insisting(out *console.Console, warning string) *Client {
+	copied := *c
+	copied.urgent, copied.insistence = true, &insistence{console: out, warning: warning}
+	return &copied
 }
 
-// Once turns off the repeats of Insist, for a call that is optional or can fail because of the host. The call stays urgent.
-func Once(ctx context.Context) context.Context { return context.WithValue(ctx, insistenceKey{}, nil) }
+// Once returns a client without the repeats of Insisting, for a call that is optional or can fail because of the host. It stays urgent.
+func (c *Client) Once() *Client {
+	copied := *c
+	copied.insistence = nil
+	return &copied
+}
+
+// repeat makes a call until it has no problem that a retry could solve, or the time is up. A nil insistence makes it once.
+func (in *insistence) repeat(ctx context.Context, call func() *route.Problem) {
+	for {
+		began := time.Now()
+		problem := call()
+		if in == nil || !in.awaitRepeat(ctx, problem, began) {
+			return
+		}
+	}
+}
 
 // awaitRepeat reports whether a call that began at a time is to be repeated, and pauses first.
-func awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
-	in, insists := ctx.Value(insistenceKey{}).(*insistence)
-	if !insists || p == nil || !slices.Contains([]string{route.Unavailable, route.Busy, route.RateLimited}, p.Reason) {
+func (in *insistence) awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
+	if p == nil || !slices.Contains([]string{route.Unavailable, route.Busy, route.RateLimited}, p.Reason) {
 		return false
 	}
 	if p.Halted || p.Damaged || p.Lasting { // a retry wouldn't help

@@ -42,11 +42,11 @@ func TestInsistRepeatsForAMinuteInAll(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var said strings.Builder
-			ctx := Insist(t.Context(), &console.Console{Err: &said, JSON: c.json}, "careful")
 			service := &Client{Base: "http://writ.invalid", HTTP: &http.Client{Transport: slowFailure{c.problem}}}
+			service = service.Insisting(&console.Console{Err: &said, JSON: c.json}, "careful")
 			for _, seconds := range []int{c.seconds, 10} { // the second guest gets one try
 				began := time.Now()
-				_, failure := Post[any](ctx, service, "/keep", nil, "")
+				_, failure := Post[any](t.Context(), service, "/keep", nil, "")
 				took := int(time.Since(began).Seconds())
 				if took != seconds || failure.Code != console.ExitTryAgain || strings.Count(said.String(), "careful") != c.warnings {
 					t.Errorf("%s: got exit code %d after %d s, and %q", name, failure.Code, took, &said)

@@ -30,7 +30,7 @@ func LosingMarks(answers []*requests.OpRequest) []*requests.OpRequest {
 // AwaitMarks updates the answers to cancellations until their guests have lost their marks, or are held up. It gives up if ctx ends,
 // or if nothing happens for a minute. The service continues anyway. It returns the answers that the caller may not read again.
 func (c *Client) AwaitMarks(ctx context.Context, out *console.Console, answers []*requests.OpRequest) (hidden []*requests.OpRequest) {
-	ctx = Once(ctx) // the guests are safe, so an outage needs no warning
+	c = c.Once() // the guests are safe, so an outage needs no warning
 	pending := LosingMarks(answers)
 	total := len(pending)
 	if total > 0 && !out.JSON {

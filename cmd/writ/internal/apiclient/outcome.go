@@ -230,7 +230,7 @@ func ExitCodeOfError(err error) int {
 func ExitCodeOfProblem(p *route.Problem) int {
 	switch p.Status {
 	case http.StatusForbidden, http.StatusConflict, http.StatusUnprocessableEntity:
-		if p.Reason == "scope-missing" || p.Reason == "bad-request" {
+		if p.Reason == route.ScopeMissing || p.Reason == route.BadRequest || p.Reason == TooOld {
 			return console.ExitFailed // the caller's mistake, not the writ's
 		}
 		return console.ExitRefused

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-type readOnceKey struct{}
-
-// ReadOnce returns a context under which Get asks for each path once, even if that fails. So a command that looks up many arguments
+// ReadingOnce returns a client whose Get asks for each path once, even if that fails. So a command that looks up many arguments
 // reads each list once.
-func ReadOnce(ctx context.Context) context.Context {
-	return context.WithValue(ctx, readOnceKey{}, new(sync.Map))
+func (c *Client) ReadingOnce() *Client {
+	copied := *c
+	copied.reads = new(sync.Map)
+	return &copied
 }
 
 // A sharedRead is the one call for a path. Its result is valid once done is closed.
@@ -21,14 +21,13 @@ type sharedRead struct {
 	err   error
 }
 
-// doOnce is Do, but obeys ReadOnce.
+// doOnce is Do, but obeys ReadingOnce.
 func (c *Client) doOnce(ctx context.Context, method, path string, body any) (Reply, error) {
-	reads, readsOnce := ctx.Value(readOnceKey{}).(*sync.Map)
-	if !readsOnce || method != http.MethodGet {
+	if c.reads == nil || method != http.MethodGet {
 		return c.Do(ctx, method, path, body)
 	}
 
-	stored, isRepeat := reads.LoadOrStore(path, &sharedRead{done: make(chan struct{})})
+	stored, isRepeat := c.reads.LoadOrStore(path, &sharedRead{done: make(chan struct{})})
 	read, _ := stored.(*sharedRead)
 	if !isRepeat {
 		read.reply, read.err = c.Do(ctx, method, path, body)

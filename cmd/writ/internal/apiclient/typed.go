@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -19,7 +18,7 @@ func (c *Client) API() *client.Client { return &client.Client{URL: c.Base, HTTP:
 // A transport gives the public client the commands' socket, credentials and advice.
 type transport struct{ client *Client }
 
-// Do sends one request, unless its context comes from Insist.
+// Do sends a request, as Client.Do does.
 func (t transport) Do(req *http.Request) (resp *http.Response, err error) {
 	var body []byte
 	if req.Body != nil {
@@ -27,13 +26,13 @@ func (t transport) Do(req *http.Request) (resp *http.Response, err error) {
 			return nil, err
 		}
 	}
-	for {
-		began := time.Now()
-		resp, err = t.sendOnce(req, body)
-		if problem, _ := errors.AsType[*route.Problem](err); !awaitRepeat(req.Context(), problem, began) {
-			return resp, err
-		}
-	}
+
+	t.client.insistence.repeat(req.Context(), func() *route.Problem {
+		resp, err = t.sendOnce(req, body) //nolint:bodyclose // the caller closes it
+		problem, _ := errors.AsType[*route.Problem](err)
+		return problem
+	})
+	return resp, err
 }
 
 // sendOnce returns a problem as an error, because it adds advice about flags.

@@ -39,7 +39,7 @@ func TestKeepIsOnlyRepeatedWithInsist(t *testing.T) {
 			t.Errorf("got %v, want the problem with its Retry-After", err)
 		}
 		service.bodies = nil
-		_, err = c.API().Keep(Insist(t.Context(), &console.Console{Err: io.Discard}, "careful"), "qemu", 100, "needed")
+		_, err = c.Insisting(&console.Console{Err: io.Discard}, "careful").API().Keep(t.Context(), "qemu", 100, "needed")
 		if err != nil || len(service.bodies) != 2 || service.bodies[0] != service.bodies[1] {
 			t.Errorf("got %q and error %v, want the same body twice", service.bodies, err)
 		}

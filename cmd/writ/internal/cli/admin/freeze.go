@@ -32,7 +32,6 @@ writ standing ls shows its NUMBER, and ROLE must have unfreeze: true.
   writ unfreeze freeze-NUMBER.unfreeze` + standingExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx := apiclient.Insist(cmd.Context(), a.Console, "the standing orders may not be frozen yet")
 			if reason == "" {
 				return console.Usagef("--reason is required: what has happened; people will read it before they end the freeze")
 			}
@@ -41,13 +40,16 @@ writ standing ls shows its NUMBER, and ROLE must have unfreeze: true.
 			if err != nil {
 				return err
 			}
+			ctx := cmd.Context()
+			c = c.Insisting(a.Console, "the standing orders may not be frozen yet")
+
 			body := map[string]string{"reason": reason}
 			if err := changeStanding(ctx, a, c, "/v1/freeze", body, freezeText); err != nil {
 				return err
 			}
 
 			// The freeze comes first, and also works with a token that may not read the policy.
-			if policy, err := c.Policy(apiclient.Once(ctx)); err == nil {
+			if policy, err := c.Once().Policy(ctx); err == nil {
 				PrintUnfreezeRoles(console.SafeWriter{W: a.Err}, policy.Roles)
 			}
 			return nil
@@ -63,7 +65,8 @@ writ standing ls shows its NUMBER, and ROLE must have unfreeze: true.
 func PrintUnfreezeRoles(w io.Writer, roles []httpapi.PolicyRole) {
 	var names []string
 	for _, r := range roles {
-		if r.Unfreezes == nil { // an older service doesn't say
+		if r.Unfreezes == nil {
+			fmt.Fprintf(w, "Can't say which roles can end the freeze, because %v.\n", apiclient.ErrTooOld)
 			return
 		}
 		if *r.Unfreezes {

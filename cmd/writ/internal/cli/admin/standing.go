@@ -3,18 +3,15 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
@@ -73,15 +70,13 @@ func newStandingLsCmd(a *app) *cobra.Command {
 				return err
 			}
 
+			filter := query.Encode()
+			if !all && !a.JSON && filter == "" {
+				filter = "recent=true"
+			}
+
 			var list requests.StandingList
-			onlyRecent := !all && !a.JSON && len(query) == 0
-			if onlyRecent {
-				err = c.Get(cmd.Context(), "/v1/standing?recent=true", &list)
-			}
-			if p, ok := errors.AsType[*route.Problem](err); !onlyRecent || (ok && p.Status == http.StatusUnprocessableEntity) { // an older service
-				err = c.Get(cmd.Context(), "/v1/standing?"+query.Encode(), &list)
-			}
-			if err != nil {
+			if err := c.Get(cmd.Context(), "/v1/standing?"+filter, &list); err != nil {
 				return err
 			}
 
@@ -152,7 +147,9 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			ctx := apiclient.Insist(cmd.Context(), a.Console, "the standing order may still be in force")
+			ctx := cmd.Context()
+			c = c.Insisting(a.Console, "the standing order may still be in force")
+
 			n, err := findStanding(ctx, c, args[0])
 			if err != nil {
 				return err
@@ -160,18 +157,18 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 
 			plan := powerchange.Plan{Void: []op.Nonce{n}}
 			if dryRun {
-				effect, err := plan.Effect(apiclient.Once(ctx), c, a.Now())
+				effect, err := plan.Effect(ctx, c.Once(), a.Now())
 				if err != nil {
 					return err
 				}
 				return a.Show(effect, effect.Print)
 			}
 
-			plan.Show(apiclient.Once(ctx), a.Err, c, a.Now())
+			plan.Show(ctx, a.Err, c.Once(), a.Now())
 			return changeStanding(ctx, a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason},
 				func(w io.Writer, s requests.StandingOrder) {
 					standingText(w, s)
-					warnOfOtherOrders(apiclient.Once(ctx), console.SafeWriter{W: a.Err}, c, s)
+					warnOfOtherOrders(ctx, console.SafeWriter{W: a.Err}, c.Once(), s)
 				})
 		},
 	}

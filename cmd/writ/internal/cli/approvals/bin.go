@@ -196,12 +196,12 @@ func (f *guestFlags) register(cmd *cobra.Command) {
 }
 
 // open returns a client, and the guest that the flags or the argument name.
-func (f *guestFlags) open(ctx context.Context, service apiclient.Flags, args []string) (*apiclient.Client, op.Guest, error) {
+func (f *guestFlags) open(ctx context.Context, connect func() (*apiclient.Client, error), args []string) (*apiclient.Client, op.Guest, error) {
 	if len(args) == 0 && (f.qemu == 0) == (f.lxc == 0) {
 		return nil, op.Guest{}, console.Usagef("name exactly one guest: " +
 			"by its name or number, or with either --qemu VMID or --lxc VMID")
 	}
-	c, err := service.Open()
+	c, err := connect()
 	switch {
 	case err != nil:
 		return nil, op.Guest{}, err
@@ -230,12 +230,12 @@ func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) (
 	names = expandVMIDLists(names, nil)
 	areVMIDs := strings.Trim(strings.Join(names, ""), "0123456789") == ""
 	if areVMIDs {
-		brief, cancel := context.WithTimeout(apiclient.Once(ctx), briefLookup)
+		brief, cancel := context.WithTimeout(ctx, briefLookup)
 		defer cancel()
-		if waiting, err := listWaiting(brief, c); err == nil {
+		if waiting, err := listWaiting(brief, c.Once()); err == nil {
 			return waiting, nil
 		}
-		if _, err := c.FindGuests(brief, names...); err == nil {
+		if _, err := c.Once().FindGuests(brief, names...); err == nil {
 			return nil, nil // findAmong then finds them on the host
 		}
 	}
@@ -246,9 +246,9 @@ func listWaitingFor(ctx context.Context, c *apiclient.Client, names ...string) (
 const briefLookup = 5 * time.Second
 
 func listWaitingBriefly(ctx context.Context, c *apiclient.Client) ([]writfile.NamedGuest, error) {
-	ctx, cancel := context.WithTimeout(apiclient.Once(ctx), briefLookup)
+	ctx, cancel := context.WithTimeout(ctx, briefLookup)
 	defer cancel()
-	return listWaiting(ctx, c)
+	return listWaiting(ctx, c.Once())
 }
 
 // listWaiting returns the guests that wait, have an open request, or are about to be removed. It doesn't need the host.
@@ -302,7 +302,7 @@ func findAmong(ctx context.Context, c *apiclient.Client, waiting []writfile.Name
 
 // findOnHost finds a guest that doesn't wait.
 func findOnHost(ctx context.Context, c *apiclient.Client, name string) (op.Guest, error) {
-	found, err := c.FindGuests(apiclient.Once(ctx), name)
+	found, err := c.Once().FindGuests(ctx, name)
 	if err == nil {
 		return found[0], nil
 	}
@@ -333,7 +333,7 @@ var errDestroyed = errors.New("was destroyed")
 func destroyedError(ctx context.Context, c *apiclient.Client, name string) error {
 	query := url.Values{"class": {string(op.GuestDestroy)}, "state": {"succeeded"}, "limit": {"1"}}
 	apiclient.FilterByGuest(query, name)
-	list, _ := c.Ops(apiclient.Once(ctx), query) // the caller has another error to report
+	list, _ := c.Once().Ops(ctx, query) // the caller has another error to report
 	if len(list.Ops) == 0 {
 		return nil
 	}
@@ -354,8 +354,12 @@ func findInBin(ctx context.Context, c *apiclient.Client, g op.Guest) (*requests.
 			return &list.Guests[i], nil
 		}
 	}
+	return nil, notInBin(g)
+}
+
+func notInBin(g op.Guest) error {
 	// A guest that was restored from a backup can have the marks, but writ only changes guests that are on record.
-	return nil, fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). "+
+	return fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). "+
 		"If it was restored from a backup made there, see writ keep --help", g.Type, g.VMID)
 }
 
@@ -375,7 +379,7 @@ The exit codes are those of writ request. It is 1 if the guest isn't in the recy
 		Example: "  writ bin destroy web-3 --reason 'OPS-131: local-lvm is full'",
 		Args:    writfile.GuestArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, g, err := guest.open(cmd.Context(), f.client, args)
+			c, g, err := guest.open(cmd.Context(), f.client.Open, args)
 			if err != nil {
 				return err
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
@@ -72,7 +73,7 @@ func keepWith(t *testing.T, routes map[string]any, args ...string) (string, int)
 		if w.Header().Set("Content-Type", "application/json"); !ok {
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusNotFound)
-			answer = map[string]any{"status": http.StatusNotFound, "reason": "not-found", "title": "Not Found"}
+			answer = route.NewProblem(http.StatusNotFound, route.NotFound, route.NoSuchPath)
 		}
 		if err := json.NewEncoder(w).Encode(answer); err != nil {
 			t.Error(err)
@@ -126,13 +127,15 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 	}
 }
 
-func TestKeepWorksWithOlderService(t *testing.T) {
-	out, code := keepAt(t, map[string]any{
-		"GET /v1/bin": requests.RecycledList{Guests: []requests.RecycledGuest{{Nonce: nonce, Target: web1}}},
-		"POST /v1/requests/" + nonce + "/withdraw": requests.OpRequest{Target: web1, Why: request.NoReason},
-	})
-	if code != 0 || out != "kept: qemu 100 on pve1\n" {
-		t.Errorf("got %d and %q", code, out)
+func TestKeepSaysNotSafeIfServiceIsTooOld(t *testing.T) {
+	withoutRemover := requests.RecycledList{Guests: []requests.RecycledGuest{{Nonce: nonce, Target: web1, Name: "web-1", AskedBy: "ci"}}}
+	for _, routes := range []map[string]any{{}, {"GET /v1/bin": withoutRemover, "GET /v1/requests": requests.OpRequestList{}}} {
+		for _, args := range []string{"--qemu 100", "--qemu 100,101", "web-1", "--removed-by ci"} {
+			out, code := keepWith(t, routes, strings.Fields(args)...)
+			if code != console.ExitFailed || !strings.Contains(out, "too old") || !strings.Contains(out, "NOT SAFE") {
+				t.Errorf("%s with %d routes: got %d and %q", args, len(routes), code, out)
+			}
+		}
 	}
 }
 

@@ -47,7 +47,6 @@ Exit codes:
 		Example: `  writ decline web-1
   writ decline 6f1c9a0e 9b2f4c1d --reason 'still needed'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := apiclient.Insist(cmd.Context(), a.Console, notDeclined)
 			if len(args) == 0 {
 				return console.Usagef("name the requests to decline, as writ requests ls shows them")
 			}
@@ -56,7 +55,8 @@ Exit codes:
 				return err
 			}
 
-			return a.decline(ctx, c, args, cmp.Or(reason, request.NoReason))
+			c = c.Insisting(a.Console, notDeclined)
+			return a.decline(cmd.Context(), c, args, cmp.Or(reason, request.NoReason))
 		},
 	}
 

@@ -29,7 +29,7 @@ func (a *app) declineNamed(
 		all[i] = &declineArgument{given: given}
 	}
 
-	ctx = apiclient.ReadOnce(ctx)
+	c = c.ReadingOnce()
 	open := slices.Clone(all)
 	for _, askHost := range []bool{false, true} {
 		apiclient.CallEach(ctx, open, func(arg *declineArgument) { arg.found, arg.err = c.FindToDecline(ctx, arg.given, askHost) })
@@ -63,7 +63,7 @@ func addOrders(results []*requestOutcome, args []*declineArgument) []*requestOut
 // declineAll fills in some outcomes. If the command has several orders, none waits for its guest to lose its marks.
 func declineAll(ctx context.Context, c *apiclient.Client, results []*requestOutcome, reason string, several bool) {
 	if several {
-		ctx = apiclient.RecordOnly(ctx)
+		c = c.RecordingOnly()
 	}
 
 	apiclient.CallEach(ctx, results, func(o *requestOutcome) {

@@ -58,19 +58,21 @@ Exit codes:
 		Example: "  writ keep web-3\n  writ keep 105 110-112\n  writ keep --removed-by terraform --since 12h",
 		Args:    writfile.GuestArgs(math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := apiclient.Insist(cmd.Context(), a.Console, request.NotSafe)
+			ctx := cmd.Context()
+			open := func() (*apiclient.Client, error) { return a.openToKeep(f) }
+
 			switch selects, err := removal.given(cmd, args); {
 			case err != nil:
 				return err
 			case selects || len(args) > 1 || slices.ContainsFunc(args, isVMIDList):
-				return a.keepSeveral(ctx, f.NamingSudoer(), removal, args, reason)
+				return a.keepSeveral(ctx, f, removal, args, reason)
 			case len(machines)+len(containers) > 1:
-				return a.keepNumbered(ctx, f.NamingSudoer(), machines, containers, reason)
+				return a.keepNumbered(ctx, f, machines, containers, reason)
 			case len(args) == 0 && guest == (guestFlags{}):
 				return console.Usagef("name the guests to keep by their names or numbers, or select them with --removed-by and --since")
 			}
 
-			c, g, err := guest.open(ctx, f.NamingSudoer(), args)
+			c, g, err := guest.open(ctx, open, args)
 			if err != nil {
 				return withToolWarning(warnIfUnavailable(err))
 			}
@@ -85,6 +87,14 @@ Exit codes:
 	removal.register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
 	return cmd
+}
+
+func (a *app) openToKeep(service apiclient.Flags) (*apiclient.Client, error) {
+	c, err := service.NamingSudoer().Open()
+	if err != nil {
+		return nil, err
+	}
+	return c.Insisting(a.Console, request.NotSafe), nil
 }
 
 func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) error {
@@ -108,25 +118,20 @@ func warnOfRotations(w io.Writer, keeps ...*requests.OpRequest) {
 }
 
 func keepOne(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) (requestOutcome, error) {
-	const again = "Keep it again to be certain."
 	var o requestOutcome
-	o.Request, o.Failure = apiclient.Change(ctx, again, func(ctx context.Context) (*requests.OpRequest, error) {
+	o.Request, o.Failure = apiclient.Change(ctx, "Keep it again to be certain.", func(ctx context.Context) (*requests.OpRequest, error) {
 		return c.API().Keep(ctx, string(g.Type), g.VMID, reason)
 	})
 	if p := o.Problem; p != nil && p.Reason == route.NotFound {
-		there, err := findInBin(ctx, c, g)
-		if err != nil {
-			return o, fmt.Errorf("there is no open order that you can decline, and %w\nOrders that are already declined stay declined. %s",
-				err, voidAdvice)
-		}
-		o = withdrawRequest(ctx, c, op.Nonce(there.Nonce), reason, again) // an older service lacks the route
+		return o, fmt.Errorf("there is no open order that you can decline, and %w\nOrders that are already declined stay declined. %s",
+			notInBin(g), voidAdvice)
 	}
 
 	o.judgeKeep()
 	if o.Error != "" {
 		o.Error += "; " + request.NotSafe
-	} else if p := o.Problem; p != nil && o.Code == console.ExitTryAgain { // the call may not have reached the desk, which warns, too
-		p.Detail = request.WarnNotSafe(p.Detail)
+	} else if p := o.Problem; p != nil && (o.Code == console.ExitTryAgain || p.Reason == apiclient.TooOld) {
+		p.Detail = request.WarnNotSafe(p.Detail) // the call may not have reached the desk, which warns, too
 	}
 	return o, nil
 }
@@ -154,7 +159,7 @@ func warnIfUnavailable(err error) error {
 	return apiclient.WarnIfUnavailable(err, "Nothing was kept, so "+request.NotSafe)
 }
 
-// isKept reports whether a keep has done all that it can. Older services report no wait.
+// isKept reports whether a keep has done all that it can. A guest that didn't wait has no wait.
 func isKept(w *requests.GuestWait) bool {
 	if w == nil {
 		return true

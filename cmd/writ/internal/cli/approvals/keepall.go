@@ -54,8 +54,8 @@ func (t *keepTarget) isSpared() bool {
 // keepAll first puts every keep on record, and then waits for the marks. A failure doesn't stop it, because the other guests would be
 // destroyed.
 func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []*keepTarget, reason string) error {
-	recording := apiclient.RecordOnly(apiclient.ReadOnce(ctx))
-	keep := func(t *keepTarget) { t.keep(recording, c, reason) }
+	lookups, recording := c.ReadingOnce(), c.RecordingOnly()
+	keep := func(t *keepTarget) { t.keep(ctx, recording, reason) }
 
 	guests = withoutRepeats(guests)
 	waiting := selectTargets(guests, func(t *keepTarget) bool { return t.waits })
@@ -64,7 +64,7 @@ func (a *app) keepAll(ctx context.Context, c *apiclient.Client, guests []*keepTa
 	// The other guests may need the host: for their names, or because they were kept before.
 	if others := selectTargets(guests, (*keepTarget).isLeftToDo); len(others) > 0 {
 		a.sayWhichAreSafe(guests)
-		apiclient.CallEach(ctx, others, func(t *keepTarget) { t.findByName(recording, c) })
+		apiclient.CallEach(ctx, others, func(t *keepTarget) { t.findByName(ctx, lookups) })
 		guests = withoutRepeats(guests)
 		apiclient.CallEach(ctx, selectTargets(guests, (*keepTarget).isLeftToDo), keep)
 	}
@@ -175,7 +175,7 @@ func (a *app) awaitKept(ctx context.Context, c *apiclient.Client, guests []*keep
 // repeatKeep waits for the guest's marks if the caller may not read its request. If that fails, the first keep still holds, unless the
 // guest is gone.
 func (t *keepTarget) repeatKeep(ctx context.Context, c *apiclient.Client, reason string) {
-	again, err := c.API().Keep(apiclient.Once(ctx), string(t.Type), t.VMID, reason)
+	again, err := c.Once().API().Keep(ctx, string(t.Type), t.VMID, reason)
 	p, refused := errors.AsType[*route.Problem](err)
 	switch {
 	case refused && (p.Status == http.StatusPreconditionFailed || p.Reason == refusal.InFlight):

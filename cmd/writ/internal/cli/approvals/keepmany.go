@@ -17,7 +17,7 @@ func (a *app) keepSeveral(ctx context.Context, service apiclient.Flags, f remova
 	if err != nil {
 		return err
 	}
-	c, err := service.Open()
+	c, err := a.openToKeep(service)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func expandVMIDLists(args []string, waiting []writfile.NamedGuest) (names []stri
 
 // keepNumbered keeps the guests that --qemu and --lxc list.
 func (a *app) keepNumbered(ctx context.Context, service apiclient.Flags, machines, containers []int, reason string) error {
-	c, err := service.Open()
+	c, err := a.openToKeep(service)
 	if err != nil {
 		return err
 	}

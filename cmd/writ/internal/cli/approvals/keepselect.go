@@ -80,7 +80,7 @@ func (f *removalFlags) removalsIn(list requests.RecycledList) []removal {
 	for i := range list.Guests {
 		g := &list.Guests[i]
 		at := cmp.Or(g.Since, g.Wait.At) // a guest on its way in has no time yet
-		arrived = append(arrived, removal{nonce: g.Nonce, guest: guestOf(g.Target), by: removerOf(g), at: at, arrived: true})
+		arrived = append(arrived, removal{nonce: g.Nonce, guest: guestOf(g.Target), by: g.RemovedBy, at: at, arrived: true})
 	}
 
 	for _, g := range list.Coming.List() {
@@ -124,6 +124,10 @@ func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest t
 	if err != nil {
 		return nil, err
 	}
+	if len(list.Guests) > 0 && list.Guests[0].RemovedBy == "" && f.by != "" {
+		return nil, apiclient.ErrTooOld
+	}
+
 	if list.Unreadable > 0 {
 		fmt.Fprintln(warn, unreadableText(list.Unreadable))
 	}
@@ -160,10 +164,10 @@ func (f *removalFlags) find(ctx context.Context, c *apiclient.Client, earliest t
 
 // warnOfFurtherRemovals names the callers whose removals have arrived since the selection. The keeps hold whatever this finds.
 func (a *app) warnOfFurtherRemovals(ctx context.Context, c *apiclient.Client, f removalFlags, earliest time.Time, known []removal) {
-	ctx, cancel := context.WithTimeout(apiclient.Once(ctx), briefLookup)
+	ctx, cancel := context.WithTimeout(ctx, briefLookup)
 	defer cancel()
 
-	list, err := c.Bin(ctx)
+	list, err := c.Once().Bin(ctx)
 	if err != nil {
 		fmt.Fprintf(a.Err, "Can't check whether more removals have arrived: %s\n", console.OneLine(err.Error()))
 		return
@@ -182,6 +186,3 @@ func (a *app) warnOfFurtherRemovals(ctx context.Context, c *apiclient.Client, f 
 			console.OneLine(by), console.Count(further[by], "more removal", "more removals"))
 	}
 }
-
-// removerOf returns who has put a guest into the recycle bin. Older services only name the caller of its present request.
-func removerOf(g *requests.RecycledGuest) string { return cmp.Or(g.RemovedBy, g.AskedBy) }

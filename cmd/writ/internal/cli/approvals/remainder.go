@@ -42,7 +42,7 @@ func (all *outcomes) addRemainder(s apiclient.Selection) {
 // warnOfEndedStop adds the warning if a no came after a guest's shutdown had succeeded. Such a no isn't recorded, so it doesn't stop
 // the destroy that a tool sends next.
 func (all *outcomes) warnOfEndedStop(ctx context.Context, c *apiclient.Client) {
-	ctx, cancel := context.WithTimeout(apiclient.Once(ctx), route.BriefRead)
+	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
 	defer cancel()
 
 	for _, o := range all.Requests {
@@ -50,7 +50,7 @@ func (all *outcomes) warnOfEndedStop(ctx context.Context, c *apiclient.Client) {
 			continue
 		}
 
-		s, err := c.API().Order(ctx, string(o.Order), "")
+		s, err := c.Once().API().Order(ctx, string(o.Order), "")
 		isStop := s.Class == op.GuestShutdown || s.Class == op.GuestStop
 		if err != nil || (isStop && s.Outcome == request.OutcomeSucceeded) { // if unknown, the warning does no harm
 			all.Warning = toolWarning

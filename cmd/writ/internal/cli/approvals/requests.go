@@ -142,7 +142,6 @@ Exit codes:
   8  undecided: withdraw it again`,
 		Args: console.OneArg("the request's id, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := apiclient.Insist(cmd.Context(), a.Console, notDeclined)
 			if reason == "" {
 				return console.Usagef("--reason is required: why you withdraw it; people and auditors will read it")
 			}
@@ -151,6 +150,9 @@ Exit codes:
 			if err != nil {
 				return err
 			}
+			ctx := cmd.Context()
+			c = c.Insisting(a.Console, notDeclined)
+
 			n, err := c.FindRequest(ctx, args[0])
 			if err != nil {
 				return apiclient.WarnIfUnavailable(err, "The request wasn't withdrawn, so "+notDeclined)

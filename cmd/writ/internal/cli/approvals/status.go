@@ -150,7 +150,7 @@ func (s *status) problem(format string, args ...any) {
 func (s *status) addAttention(said httpapi.ServiceStatus, err error) {
 	s.Attention, s.Partial = append([]httpapi.AttentionEntry{}, said.Attention...), said.Partial
 	s.Simulated = said.Simulated
-	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.NotFound {
+	if apiclient.IsTooOld(err) {
 		s.problem("The service is older than this program, so its problems are unknown. Upgrade and restart it")
 	} else if err != nil {
 		s.problem("Can't read what needs attention: %v", err)

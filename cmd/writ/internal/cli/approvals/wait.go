@@ -88,12 +88,8 @@ func guestText(w io.Writer, r *requests.OpRequest) {
 
 // warnOfGuest prints what people have decided about the guest of an open request before.
 func warnOfGuest(w io.Writer, r *requests.OpRequest) {
-	objections := r.Objections
-	if objections == nil && r.LastNo != nil { // an older service has no list
-		objections = []requests.LastNo{*r.LastNo}
-	}
 	if r.IsWaiting() {
-		warnOfObjections(w, objections, r.LastNoUnknown)
+		warnOfObjections(w, r)
 	}
 
 	var notes []string
@@ -119,7 +115,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		}
 		notes = append(notes, fmt.Sprintf("writ can't tell who %s is: no person in the policy has that name. %s", r.RequestedBy, advice))
 	}
-	if !r.KeptAt.IsZero() && !slices.ContainsFunc(objections, func(no requests.LastNo) bool { return no.Outcome == kept }) {
+	if !r.KeptAt.IsZero() && !slices.ContainsFunc(r.Objections, func(no requests.LastNo) bool { return no.Outcome == kept }) {
 		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
 
@@ -131,7 +127,8 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 // maxObjections is how many objections approvers read in full, as on the page.
 const maxObjections = 3
 
-func warnOfObjections(w io.Writer, all []requests.LastNo, unknown bool) {
+func warnOfObjections(w io.Writer, r *requests.OpRequest) {
+	all := r.Objections
 	for _, no := range all[:min(len(all), maxObjections)] {
 		did := "declined this"
 		if no.Outcome == kept {
@@ -143,7 +140,10 @@ func warnOfObjections(w io.Writer, all []requests.LastNo, unknown bool) {
 	if more := len(all) - maxObjections; more > 0 {
 		fmt.Fprintf(w, "\n  WARNING: objections that aren't shown here: %d. To read all: writ requests show ID --json\n", more)
 	}
-	if unknown {
+	if len(all) == 0 && r.LastNo != nil {
+		fmt.Fprintf(w, "\n  WARNING: people have declined this before. writ can't show that, because %v.\n", apiclient.ErrTooOld)
+	}
+	if r.LastNoUnknown {
 		fmt.Fprint(w, "\n  WARNING: people may have declined this before. writ can't read all earlier orders now.\n")
 	}
 }

@@ -3,11 +3,9 @@ package ops
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -16,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -169,16 +166,11 @@ func (a *app) listChanges(ctx context.Context, c *apiclient.Client, query url.Va
 
 var outcomes = []string{"running", "started", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
 
-// activityForPeople is like activity, but includes people's decisions, and lists each keep once. Older services can't list it
-// that way.
+// activityForPeople is like activity, but includes people's decisions, and lists each keep once.
 func activityForPeople(ctx context.Context, c *apiclient.Client, query url.Values) (ops.Activity, error) {
 	more := url.Values{"decisions": {"true"}, "keeps_once": {"true"}}
 	maps.Copy(more, query)
-	list, err := activity(ctx, c, more)
-	if p, ok := errors.AsType[*route.Problem](err); ok && (p.Status == http.StatusBadRequest || p.Status == http.StatusUnprocessableEntity) {
-		return activity(ctx, c, query)
-	}
-	return list, err
+	return activity(ctx, c, more)
 }
 
 // decisionWords are the outcomes of the kinds of decisions.

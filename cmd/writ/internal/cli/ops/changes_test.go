@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
@@ -45,22 +46,17 @@ func TestRetriedOpShowsTimeOfItsEffect(t *testing.T) {
 	}
 }
 
-func TestChangesAreListedByOlderService(t *testing.T) {
+func TestChangesSaysThatServiceIsTooOld(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
-		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Has("decisions") {
-				w.Header().Set("Content-Type", "application/problem+json")
-				w.WriteHeader(http.StatusBadRequest)
-				fmt.Fprint(w, `{"status":400,"reason":"invalid","detail":"query.decisions: unknown query parameter"}`)
-				return
-			}
-			w.Header().Set("Content-Type", "application/json")
-			fmt.Fprint(w, `{"caught_up":true,"records_changes":true,"items":[{"gap":{"missed":1}}]}`)
+		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			fmt.Fprint(w, `{"status":422,"reason":"bad-request","errors":[{"location":"query.decisions","message":"unknown query parameter"}]}`)
 		}))
 		var out strings.Builder
 		cmd := newChangesLsCmd(&app{&console.Console{Out: &out, Err: &out}})
 		cmd.SetArgs([]string{"--url", service.URL})
-		if err := cmd.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), "1 change until") {
+		if err := cmd.ExecuteContext(t.Context()); !apiclient.IsTooOld(err) {
 			t.Errorf("got %q, error %v", &out, err)
 		}
 	})

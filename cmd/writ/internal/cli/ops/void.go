@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,7 +35,6 @@ Exit codes:
   8  undecided: the service can't be reached; void it again`,
 		Args: console.OneArg("the writ's id or file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx := apiclient.Insist(cmd.Context(), a.Console, "the writ may still run")
 			if reason == "" {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
 			}
@@ -45,12 +43,16 @@ Exit codes:
 			if err != nil {
 				return err
 			}
+			ctx := cmd.Context()
+			c = c.Insisting(a.Console, "the writ may still run")
+
 			n, writ, err := nonceOrWrit(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
 
-			s := postVoid(ctx, c, n, writ, reason)
+			path := "/v1/ops/" + string(n) + "/void" + apiclient.AudienceQuery(writ)
+			s := postSettlement(ctx, c, path, map[string]string{"reason": reason}, "Void it again to be certain.")
 			if s.Problem != nil {
 				s.Code = apiclient.ExitCodeOfVoid(s.Problem)
 			}
@@ -61,17 +63,6 @@ Exit codes:
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	return cmd
-}
-
-// postVoid voids a nonce. The writ is nil if the caller only has an id.
-func postVoid(ctx context.Context, c *apiclient.Client, n op.Nonce, writ *signedop.Unverified, reason string) settlement {
-	path := "/v1/ops/" + string(n) + "/void" + apiclient.AudienceQuery(writ)
-	s := postSettlement(ctx, c, path, map[string]string{"reason": reason}, "Void it again to be certain.")
-
-	if writ != nil && s.Problem != nil && s.Problem.Status == http.StatusUnprocessableEntity { // an older service rejects the audience
-		return postVoid(ctx, c, n, nil, reason)
-	}
-	return s
 }
 
 // nonceOrWrit accepts the id of an op, an attempt or a request, or a writ file.
