@@ -53,7 +53,7 @@ func (g *Gateway) readAsService(ctx context.Context, path, query string, into an
 	return nil
 }
 
-// AuditedSettings implements call.AuditingHost. It asks for the caller's rights instead of trying the read, because the host
+// AuditedSettings implements call.Host. It asks for the caller's rights instead of trying the read, because the host
 // hides some settings without an error.
 func (h hostView) AuditedSettings(path string) (map[string]string, error) {
 	ctx := h.r.Context()

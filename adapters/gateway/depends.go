@@ -81,12 +81,7 @@ type hostView struct {
 	who Caller
 }
 
-var (
-	_ call.ClusterHost  = hostView{}
-	_ call.AuditingHost = hostView{}
-)
-
-// HAConfig implements call.ClusterHost.
+// HAConfig implements call.Host.
 func (h hostView) HAConfig(section string) (map[string]retention.Settings, error) {
 	if h.g.cfg.HAConfig == nil {
 		return map[string]retention.Settings{}, nil
@@ -94,7 +89,7 @@ func (h hostView) HAConfig(section string) (map[string]retention.Settings, error
 	return h.g.cfg.HAConfig(h.r.Context(), section)
 }
 
-// Recycled implements call.ClusterHost.
+// Recycled implements call.Host.
 func (h hostView) Recycled() ([]int, error) {
 	if h.g.cfg.Recycled == nil {
 		return nil, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// ReplicatedConfig implements the interface with which package call judges replicate=0.
+// ReplicatedConfig implements call.Host.
 func (h hostView) ReplicatedConfig(path string, vmid int) (map[string]string, error) {
 	ctx := h.r.Context()
 	if err := h.g.cfg.Callers.meets(ctx, h.r, needOnGuest(vmid, "VM.Config.Disk")); err != nil {

@@ -84,6 +84,7 @@ func (f *fakeEngine) Void(_ context.Context, n op.Nonce, by, reason string) job.
 
 func (f *fakeEngine) Unresolved() []job.Answer     { return f.left }
 func (f *fakeEngine) Waiting() map[op.Nonce]string { return f.waiting }
+func (f *fakeEngine) Advise(*op.Op) *job.Advice    { return nil }
 func (f *fakeEngine) Suspended() error             { return f.halted }
 func (f *fakeEngine) Ready() <-chan struct{}       { return f.surveyed }
 
@@ -141,7 +142,7 @@ func (q *fakeQueue) List(context.Context) ([]recoveryqueue.Item, error) { return
 // noKeys is the view of a ledger in which nothing has run.
 type noKeys struct{}
 
-func (noKeys) List(context.Context, eventstore.Position, int) (appliedkeys.Page, error) {
+func (noKeys) List(context.Context, string, eventstore.Position, int) (appliedkeys.Page, error) {
 	return appliedkeys.Page{}, nil
 }
 

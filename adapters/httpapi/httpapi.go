@@ -169,13 +169,10 @@ func New(cfg Config) (*API, error) {
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
 
-	orders, hasOrders := cfg.Requests.(requests.Orders)
-	if hasOrders {
-		cfg.Ops.Orders = orders
-	}
+	cfg.Ops.Orders = cfg.Requests
 	ops.Register(a.Routes, cfg.Engine, cfg.Ops)
-	if hasOrders {
-		requests.RegisterOrders(a.Routes, orders, cfg.Ops.Status)
+	if cfg.Requests != nil {
+		requests.RegisterOrders(a.Routes, cfg.Requests, cfg.Ops.Status)
 	}
 	a.recovery, a.lastRecovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -45,6 +46,10 @@ func (f *fakeStatus) Count(_ context.Context, q status.Query) (status.Counts, er
 func (f *fakeStatus) Decisions(context.Context, status.Query) (status.DecisionPage, error) {
 	return status.DecisionPage{}, nil
 }
+
+func (*fakeStatus) StoredLateCalls(context.Context) ([]outside.LateCall, error) { return nil, nil }
+
+func (*fakeStatus) WithPrefix(context.Context, string) ([]op.Nonce, error) { return nil, nil }
 
 func (f *fakeStatus) WaitFor(context.Context, eventstore.Position) error {
 	return errors.ErrUnsupported

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -24,8 +25,25 @@ func (*fakeDesk) Status(context.Context, request.Caller, op.Nonce) (request.Stat
 
 func (*fakeDesk) WithPrefix(context.Context, string) ([]op.Nonce, error) { return nil, nil }
 
+func (*fakeDesk) Declinable(context.Context, request.Caller, string) ([]request.Status, error) {
+	return nil, nil
+}
+
 func (*fakeDesk) Preview(context.Context, *gate.Policy) ([]request.StatusChange, error) {
 	return nil, nil
+}
+
+// A plainLedger was never restored, and has no view with the statuses of ended orders.
+type plainLedger struct{}
+
+func (plainLedger) Stored(context.Context, []op.Nonce) map[op.Nonce]request.Ended { return nil }
+
+func (plainLedger) RestoredAt() time.Time { return time.Time{} }
+
+func (plainLedger) MayHaveRun(context.Context, op.Nonce, string) (bool, error) { return false, nil }
+
+func (plainLedger) CorrectAnswer(_ context.Context, a job.Answer, _ op.Nonce, _ string) job.Answer {
+	return a
 }
 
 // A movingDesk has an order that waits for 10 seconds, runs for 10 more, and ends.

@@ -22,6 +22,8 @@ import (
 
 // A fakeDesk returns the answer it holds, and records its calls.
 type fakeDesk struct {
+	plainLedger
+
 	answer request.Request
 	err    error
 	next   string
@@ -81,6 +83,14 @@ func (d *fakeDesk) UpdateAndListBin(_ context.Context, by request.Caller) ([]req
 		})
 	}
 	return all, 2, err
+}
+
+func (*fakeDesk) ListComing(context.Context, request.Caller) ([]request.Coming, error) {
+	return nil, nil
+}
+
+func (*fakeDesk) Objections(context.Context, request.Caller, request.Request) ([]*request.No, error) {
+	return nil, nil
 }
 
 func (d *fakeDesk) UsesBin(context.Context) bool { return d.answer.SetAside != "" }

@@ -41,6 +41,15 @@ func (d *fakeStanding) List(context.Context) ([]standing.Shown, standing.Freeze,
 	return []standing.Shown{s}, d.freeze, err
 }
 
+func (d *fakeStanding) ListRecent(context.Context) ([]standing.Shown, int, standing.Freeze, error) {
+	s, err := d.called("list recent")
+	return []standing.Shown{s}, 0, d.freeze, err
+}
+
+func (*fakeStanding) StoppedByKeep(context.Context, int) ([]signedop.StandingOrder, error) {
+	return nil, nil
+}
+
 func (d *fakeStanding) Void(_ context.Context, by string, order op.Nonce, reason string) (standing.Shown, error) {
 	return d.called("void", by, order.Short(), reason)
 }

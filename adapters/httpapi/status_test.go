@@ -79,9 +79,9 @@ func TestRequestsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
 }
 
 // slowOrders have one spent nonce, whose status takes a minute to read.
-type slowOrders struct{}
+type slowOrders struct{ plainLedger }
 
-func (slowOrders) List(context.Context, eventstore.Position, int) (appliedkeys.Page, error) {
+func (slowOrders) List(context.Context, string, eventstore.Position, int) (appliedkeys.Page, error) {
 	spent := appliedkeys.Entry{Nonce: viewtest.Nonce(1), State: op.StateSucceeded}
 	return appliedkeys.Page{Entries: []appliedkeys.Entry{spent}, Lag: projections.Lag{CaughtUp: true}}, nil
 }

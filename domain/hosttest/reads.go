@@ -137,6 +137,15 @@ func (h *Host) FollowStarts(context.Context) (map[int]time.Time, error) {
 	return maps.Clone(h.History.Starts), nil
 }
 
+// ActiveStorages implements request.Host. No storage is ever off, so none comes back.
+func (*Host) ActiveStorages(context.Context) ([]string, error) { return nil, nil }
+
+// IsStorageActive implements request.Host.
+func (*Host) IsStorageActive(context.Context, string, string) (bool, error) { return true, nil }
+
+// ReadAhead implements request.Host. Reads take no time here.
+func (*Host) ReadAhead(context.Context, op.Intent) {}
+
 // Plan implements request.Host.
 func (h *Host) Plan(_ context.Context, in op.Intent) (op.Plan, error) {
 	if f := h.OnNextPlan; f != nil {

@@ -38,11 +38,6 @@ func (d *Desk) skipWaiting(ctx context.Context) context.Context {
 	})
 }
 
-// An AheadReader is a Host that can begin a request's look with several reads at once.
-type AheadReader interface {
-	ReadAhead(ctx context.Context, in op.Intent)
-}
-
 // lookFor returns the look that the steps of a removal share until its guest is in the recycle bin; nil for other requests. It is
 // also nil if the keeper may have changed the guest since the caller's look began.
 func (d *Desk) lookFor(ctx context.Context, in op.Intent) *host.Look {

@@ -169,13 +169,10 @@ func (s *sweep) listUnfinished(ctx context.Context) []op.Nonce {
 
 // unfinishedOn lists at least the open calls and the ops in flight on some targets. The backlog of other targets must not delay a no.
 func (d *Desk) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
-	switch {
-	case d.cfg.UnfinishedOn != nil:
-		return d.cfg.UnfinishedOn(ctx, wanted)
-	case d.cfg.Unfinished != nil:
-		return d.cfg.Unfinished(ctx)
+	if d.cfg.UnfinishedOn == nil {
+		return nil, nil
 	}
-	return nil, nil
+	return d.cfg.UnfinishedOn(ctx, wanted)
 }
 
 func (s *sweep) declineEach(ctx context.Context, nonces []op.Nonce) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -25,25 +26,38 @@ import (
 // An Engine runs and voids ops.
 type Engine interface {
 	keeper.Engine
+	job.Adviser
 	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
+	// Blocker returns the op with an unknown outcome that holds a target; empty if there is none.
+	Blocker(t op.Target) op.Nonce
+	// Unresolved lists the ops whose outcome recovery has not found yet.
+	Unresolved() []job.Answer
+	// Waiting says what each op in recovery waits for.
+	Waiting() map[op.Nonce]string
 }
 
 // A Host shows targets.
 type Host interface {
 	TargetReader
 	keeper.Host
+	// ReadAhead begins a request's look with several reads at once.
+	ReadAhead(ctx context.Context, in op.Intent)
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
 	// SetupObstacles returns the obstacles that come from how the service is set up, such as missing rights.
 	SetupObstacles(ctx context.Context, in op.Intent) op.Obstacles
 }
 
-// A Lister lists requests. It may lag behind the ledger.
+// A Lister lists requests and the calls at the gateway. It may lag behind the ledger.
 type Lister interface {
 	// List returns a page of the requests of a caller, or of all if of is empty, and where the next page begins. Open
-	// requests come first, then the newest. The page covers every event on record. The position is unused.
+	// requests come first, then the newest. The page covers every event on record.
 	List(ctx context.Context, of string, q Query) (page []op.Nonce, next string, err error)
 	// Open returns at least all requests that are open when it is called.
 	Open(ctx context.Context) ([]op.Nonce, error)
+	// WithPrefix returns the nonces of the requests and calls that begin with some digits.
+	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)
+	// Call returns the call with a nonce; nil if there is none.
+	Call(ctx context.Context, n op.Nonce) (*client.Order, error)
 }
 
 // Config is what a desk needs. Only the limits and the members that say so are optional. A desk works without those, but leaving out
@@ -85,10 +99,8 @@ type Config struct {
 	// OpsIn lists the ops on a guest that began since a time, and are in a state. It may lag behind the ledger.
 	// Optional: without it, readers don't learn of declined calls, or that another op has destroyed a request's guest.
 	OpsIn func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
-	// Unfinished lists at least the gateway's open calls and the ops in flight. Optional: without it, a keep doesn't decline them.
-	Unfinished func(ctx context.Context) ([]op.Nonce, error)
-	// UnfinishedOn is Unfinished for the targets that a filter accepts, and reads no other orders. It includes the orders whose
-	// target it doesn't know. Optional: without it, a keep reads all unfinished orders.
+	// UnfinishedOn lists at least the gateway's open calls and the ops in flight, on the targets that a filter accepts. It includes
+	// the orders whose target it doesn't know. Optional: without it, a keep doesn't decline them.
 	UnfinishedOn func(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error)
 	// Attempted lists the ops on a guest, its volumes or its backups that began since a time, and are in flight or have failed without
 	// effect. It covers every event on record, or fails. Optional: without it, a keep doesn't decline the failed ones.

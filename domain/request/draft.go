@@ -126,9 +126,7 @@ func (dr *drafter) gather(ctx context.Context) (err error) {
 // locateTarget finds the target's node, and reads the facts by which the policy decides.
 func (dr *drafter) locateTarget(ctx context.Context) (err error) {
 	h := dr.desk.cfg.Host
-	if ahead, ok := h.(AheadReader); ok {
-		ahead.ReadAhead(dr.spec.planning(ctx), dr.intent)
-	}
+	h.ReadAhead(dr.spec.planning(ctx), dr.intent)
 
 	if target := &dr.intent.Target; target.Guest != nil {
 		if target.Node, err = findNode(ctx, h, *target.Guest, target.Node); err != nil {

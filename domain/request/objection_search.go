@@ -185,9 +185,7 @@ func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) (in Streams, visib
 		return in, s.by.mayRead(in.Request), nil
 	}
 
-	if index, ok := s.desk.cfg.Requests.(Index); ok {
-		in.Call, err = index.Call(ctx, n)
-	}
+	in.Call, err = s.desk.cfg.Requests.Call(ctx, n)
 	return in, s.by.ReadsAll && err == nil, err
 }
 

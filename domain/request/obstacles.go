@@ -70,12 +70,10 @@ func (c cachedObstacles) shownAt(now time.Time) op.Obstacles {
 // Obstacles returns what would prevent the op of a request if it were launched now, and what to do. Most obstacles are
 // temporary. Pass the result to [Unchecked] before showing it.
 func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
-	if engine, ok := d.cfg.Engine.(interface{ Blocker(op.Target) op.Nonce }); ok {
-		// Until that op is settled, the target's state may change, and people must not remove its protection or lock.
-		if n := engine.Blocker(r.Plan.Target); n != "" && n != r.Nonce && n != r.After {
-			return op.Obstacles{op.Obstaclef("blocked", "the outcome of op %.8s on the same target is unknown. "+
-				"Approve this once that op has ended: see writ recovery show %.8[1]s", string(n))}
-		}
+	// Until that op is settled, the target's state may change, and people must not remove its protection or lock.
+	if n := d.cfg.Engine.Blocker(r.Plan.Target); n != "" && n != r.Nonce && n != r.After {
+		return op.Obstacles{op.Obstaclef("blocked", "the outcome of op %.8s on the same target is unknown. "+
+			"Approve this once that op has ended: see writ recovery show %.8[1]s", string(n))}
 	}
 	return d.obstaclesOnHost(ctx, r)
 }

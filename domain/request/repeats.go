@@ -101,12 +101,7 @@ func (d *Desk) hasSuccessfulRepeat(ctx context.Context, call *client.Order) bool
 
 // callOf returns the call at the gateway with which an order began; nil if there is none.
 func (d *Desk) callOf(ctx context.Context, n op.Nonce) (*client.Order, error) {
-	index, ok := d.cfg.Requests.(Index)
-	if !ok {
-		return nil, nil //nolint:nilnil // this desk knows no calls
-	}
-
-	call, err := index.Call(ctx, n)
+	call, err := d.cfg.Requests.Call(ctx, n)
 	if err != nil {
 		return nil, unavailable("the gateway's calls can't be read: %v", journal.Redact(n, err))
 	}

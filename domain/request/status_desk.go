@@ -4,25 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
-
-// An Index finds orders that can't be read by a stream's name: those given by a short id, and calls at the gateway. A Lister may
-// implement it.
-type Index interface {
-	// WithPrefix returns the nonces of the requests and gateway calls that begin with some digits.
-	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)
-	// Call returns the gateway call with a nonce; nil if there is none.
-	Call(ctx context.Context, n op.Nonce) (*client.Order, error)
-}
 
 func (d *Desk) loader() Loader {
 	return Loader{Store: d.cfg.Store, StandingOrders: d.cfg.StandingOrders, Frozen: d.cfg.Frozen, Rollbacks: d.cfg.Rollbacks}
@@ -56,8 +45,8 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 // loadOrder reads the streams of an order, and its call if the caller may see that.
 func (d *Desk) loadOrder(ctx context.Context, by Caller, n op.Nonce) (Streams, error) {
 	in, err := d.loader().Load(ctx, n)
-	if index, ok := d.cfg.Requests.(Index); ok && err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
-		in.Call, err = index.Call(ctx, n)
+	if err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
+		in.Call, err = d.cfg.Requests.Call(ctx, n)
 	}
 
 	if err != nil && !isCorrupt(err) {
@@ -73,18 +62,12 @@ func (c Caller) mayReadOrder(in *Streams) bool {
 
 // withFindings adds what this service has found on the host. It doesn't ask the host.
 func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
-	if recovery, ok := d.cfg.Engine.(Recovery); ok && in.Op.State.InFlight() {
-		in.Undecided = slices.ContainsFunc(recovery.Unresolved(), func(a job.Answer) bool {
-			return a.Nonce == in.Op.Nonce && a.Outcome == job.Indeterminate
-		})
-	}
-	if recovery, ok := d.cfg.Engine.(interface{ Waiting() map[op.Nonce]string }); ok && in.Op.State.InFlight() {
-		if what := recovery.Waiting()[in.Op.Nonce]; what != "" {
+	if in.Op.State.InFlight() {
+		in.Undecided = job.IsIndeterminate(d.cfg.Engine.Unresolved(), in.Op.Nonce)
+		if what := d.cfg.Engine.Waiting()[in.Op.Nonce]; what != "" {
 			in.Remark = "writ is waiting for " + what
 		}
-	}
-	if adviser, ok := d.cfg.Engine.(job.Adviser); ok && in.Op.State.InFlight() {
-		in.Advice = adviser.Advise(&in.Op)
+		in.Advice = d.cfg.Engine.Advise(&in.Op)
 	}
 
 	if len(in.Op.Launches) > 0 {
@@ -191,12 +174,9 @@ func (d *Desk) whyCloneStays(ctx context.Context, volume string) Hold {
 	return Hold{}
 }
 
-// WithPrefix is Index.WithPrefix. The caller may not be allowed to see the orders.
+// WithPrefix is Lister.WithPrefix. The caller may not be allowed to see the orders.
 func (d *Desk) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
-	if index, ok := d.cfg.Requests.(Index); ok {
-		return index.WithPrefix(ctx, prefix)
-	}
-	return nil, nil
+	return d.cfg.Requests.WithPrefix(ctx, prefix)
 }
 
 // A StatusChange is what another policy would do to a waiting order.
@@ -243,6 +223,3 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 	}
 	return all, nil
 }
-
-// Recovery is an Engine that lists the ops whose outcome its recovery has not found yet.
-type Recovery interface{ Unresolved() []job.Answer }

@@ -115,8 +115,8 @@ func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (T
 	if err != nil {
 		return Timeline{}, err
 	}
-	if index, ok := d.cfg.Requests.(Index); ok && in.Request.State == "" && in.Op.Started == nil {
-		in.Call, _ = index.Call(ctx, n) // while the index is being built, a call counts as an unknown id
+	if in.Request.State == "" && in.Op.Started == nil {
+		in.Call, _ = d.cfg.Requests.Call(ctx, n) // while the index is being built, a call counts as an unknown id
 	}
 
 	t := in.Timeline()

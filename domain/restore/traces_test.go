@@ -16,16 +16,20 @@ import (
 	"github.com/writ-pve/writ/domain/restore"
 )
 
-// tokens are the host's entries, by their full names.
-type tokens map[string]bool
+// tokens are the host's entries with their attachments, by their full names.
+type tokens map[string]string
 
 func (all tokens) Entries(context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(all)), nil
 }
 
-func (all tokens) Enter(_ context.Context, name string) error {
-	all["writ@pve!"+name] = true
+func (all tokens) Enter(_ context.Context, name string, data []byte) error {
+	all["writ@pve!"+name] = string(data)
 	return nil
+}
+
+func (all tokens) Attachment(_ context.Context, credential string) ([]byte, error) {
+	return []byte(all[credential]), nil
 }
 
 func (all tokens) Forget(_ context.Context, credential string) error {
@@ -72,7 +76,7 @@ func TestOnlyAcceptedTracesOfTheServiceUserAreRewritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	traces.MaintainAccepted("writ@pve")
-	if err := traces.Sync(t.Context(), true); err != nil || !maps.Equal(onHost, tokens{own: true}) {
+	if err := traces.Sync(t.Context(), true); err != nil || !maps.Equal(onHost, tokens{own: ""}) {
 		t.Errorf("got %v, %v; want only %s", onHost, err, own)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -106,13 +105,6 @@ func (d *Desk) checkAfterRestore(ctx context.Context, target op.Target, seen op.
 	return nil
 }
 
-// A volumeHistory is a host that reports whether a volume without a creation time may be new.
-type volumeHistory interface {
-	Recreated(ctx context.Context, volume op.Target, since time.Time) (string, error)
-}
-
-var _ volumeHistory = request.Host(nil)
-
 // checkOlderThanCall returns an ErrNotCovered if a delayed call may have meant an earlier snapshot or volume with the same name.
 func (d *Desk) checkOlderThanCall(ctx context.Context, a ClientOp, seen op.Observed) error {
 	if a.CalledAt.IsZero() {
@@ -120,8 +112,8 @@ func (d *Desk) checkOlderThanCall(ctx context.Context, a ClientOp, seen op.Obser
 	}
 	called := a.CalledAt.Unix()
 	newer := (seen.Snapshot != nil && seen.Snapshot.Time > called) || (seen.Volume != nil && seen.Volume.CTime > called)
-	if history, ok := d.cfg.Host.(volumeHistory); ok && seen.Volume != nil && seen.Volume.CTime == 0 {
-		why, err := history.Recreated(ctx, a.Intent.Target, a.CalledAt)
+	if seen.Volume != nil && seen.Volume.CTime == 0 {
+		why, err := d.cfg.Host.Recreated(ctx, a.Intent.Target, a.CalledAt)
 		if err != nil {
 			return unavailable("the volume's age can't be read: %v; nothing was done", err)
 		}

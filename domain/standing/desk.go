@@ -32,6 +32,8 @@ type Engine interface {
 type Host interface {
 	request.TargetReader
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
+	// Recreated returns evidence that a volume without a creation time was created after since, or "" if there is none.
+	Recreated(ctx context.Context, volume op.Target, since time.Time) (string, error)
 }
 
 // Config is what a desk needs. All of it is required.

@@ -111,6 +111,9 @@ type terms struct {
 func (in *installation) Now() time.Time                                { return in.now }
 func (in *installation) Wait(context.Context, time.Duration) error     { return nil }
 func (in *installation) Current(context.Context) (*gate.Policy, error) { return in.policy, nil }
+
+func (*installation) Recreated(context.Context, op.Target, time.Time) (string, error) { return "", nil }
+
 func (in *installation) Facts(context.Context, op.Target) (op.Facts, error) {
 	return in.probe.facts, nil
 }

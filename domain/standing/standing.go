@@ -113,4 +113,6 @@ type RefusedError = refusal.RefusedError
 // wrapped, a *NotReadyError, an *UndoError or an *UnavailableError.
 type Orderer interface {
 	Order(ctx context.Context, a ClientOp) (job.Answer, error)
+	// OrderToRenew returns the order with undo whose renewal can lift the keep that bars an op; empty if none is known.
+	OrderToRenew(ctx context.Context, a ClientOp) op.Nonce
 }

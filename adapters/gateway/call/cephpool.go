@@ -23,7 +23,7 @@ func createsCephPool(m matched) Verdict {
 
 	edit := m.asEditOfCephPool(name)
 	return m.depends(func(h Host) (Verdict, error) {
-		old, err := audited(h, edit.Path+"/status")
+		old, err := h.AuditedSettings(edit.Path + "/status")
 		switch {
 		case err != nil && strings.Contains(err.Error(), "unrecognized pool"): // Ceph's words; the host has no other sign
 			return Verdict{Kind: Passes}, nil
@@ -58,7 +58,7 @@ func changesCephPool(m matched) Verdict {
 		return Verdict{Kind: Passes}
 	}
 	return m.depends(func(h Host) (Verdict, error) {
-		old, err := audited(h, m.Path+"/status")
+		old, err := h.AuditedSettings(m.Path + "/status")
 		if err != nil {
 			return Verdict{}, err
 		}

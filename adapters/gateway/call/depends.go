@@ -13,6 +13,16 @@ import (
 type Host interface {
 	// Settings returns what a GET of an API path shows the caller, by name. Values that aren't strings are in JSON.
 	Settings(path string) (map[string]string, error)
+	// AuditedSettings is Settings as if the caller had Sys.Audit on /. The host demands that right to read some settings of the
+	// cluster, but not to change them. Verdicts must not quote the values.
+	AuditedSettings(path string) (map[string]string, error)
+	// ReplicatedConfig returns the configuration at a path if its guest has a replication job, and otherwise nil. The caller may be
+	// unable to read it, so verdicts must not quote the values.
+	ReplicatedConfig(path string, vmid int) (map[string]string, error)
+	// HAConfig returns HA's "resources", "groups" or "rules" by id.
+	HAConfig(section string) (map[string]retention.Settings, error)
+	// Recycled returns the VMIDs of the guests in the recycle bin.
+	Recycled() ([]int, error)
 	// Retention returns everything that decides which backups the host prunes.
 	Retention() (retention.Cluster, error)
 	// RetentionOfPool is Retention if a backup job selects a pool, and empty otherwise.
@@ -37,30 +47,6 @@ type Host interface {
 	// MakesGuest reports whether a running task is creating a guest under a free number, for a call that the gateway forwarded.
 	// It is false for a live restore: canceling that stops the guest, which loses what it has written.
 	MakesGuest(upid string) bool
-}
-
-// A ClusterHost is a Host that also knows HA and the recycle bin. Any other Host is judged as if it had neither.
-type ClusterHost interface {
-	Host
-	// HAConfig returns HA's "resources", "groups" or "rules" by id.
-	HAConfig(section string) (map[string]retention.Settings, error)
-	// Recycled returns the VMIDs of the guests in the recycle bin.
-	Recycled() ([]int, error)
-}
-
-// An AuditingHost is a Host that can read more than the caller.
-type AuditingHost interface {
-	Host
-	// AuditedSettings is Settings as if the caller had Sys.Audit on /. Verdicts must not quote the values.
-	AuditedSettings(path string) (map[string]string, error)
-}
-
-// audited reads settings of the cluster that a call changes. The host demands Sys.Audit for the read, but not for the change.
-func audited(h Host, path string) (map[string]string, error) {
-	if auditor, ok := h.(AuditingHost); ok {
-		return auditor.AuditedSettings(path)
-	}
-	return h.Settings(path)
 }
 
 // depends returns a verdict that needs a look at the host. It is a refusal until Depends has replaced it.

@@ -26,6 +26,19 @@ func (h host) Settings(path string) (map[string]string, error) {
 	return h[path], nil
 }
 
+func (h host) AuditedSettings(path string) (map[string]string, error) { return h.Settings(path) }
+
+// ReplicatedConfig gives every guest a replication job.
+func (h host) ReplicatedConfig(path string, _ int) (map[string]string, error) {
+	return h.Settings(path)
+}
+
+func (host) HAConfig(string) (map[string]retention.Settings, error) {
+	return map[string]retention.Settings{}, nil
+}
+
+func (host) Recycled() ([]int, error) { return nil, nil }
+
 func (host) RunningContainers(node string, vmids []int) (running []op.Target, _ error) {
 	for vmid, at := range map[int]string{301: "pve1", 302: "pve1", 303: "pve2"} {
 		if (node == "" || node == at) && (len(vmids) == 0 || slices.Contains(vmids, vmid)) {

@@ -59,7 +59,7 @@ func changesOptions(m matched) Verdict {
 		return otherwise
 	}
 	return m.depends(func(h Host) (Verdict, error) {
-		options, err := audited(h, m.Path)
+		options, err := h.AuditedSettings(m.Path)
 		if err != nil {
 			return Verdict{}, err
 		}
@@ -121,12 +121,8 @@ func sidOf(g op.Observed) string {
 // readHA only reads the groups if they are in use, because Proxmox VE 9 fails to list them once it has turned them into rules.
 func readHA(h Host, withGroups bool) (_ haConfig, err error) {
 	config := haConfig{"resources": {}, "rules": {}, "groups": {}}
-	cluster, hasHA := h.(ClusterHost)
-	if !hasHA {
-		return config, nil
-	}
 	for _, section := range []string{"resources", "rules"} {
-		if config[section], err = cluster.HAConfig(section); err != nil {
+		if config[section], err = h.HAConfig(section); err != nil {
 			return nil, err
 		}
 	}
@@ -134,7 +130,7 @@ func readHA(h Host, withGroups bool) (_ haConfig, err error) {
 		withGroups = withGroups || resource["group"] != ""
 	}
 	if withGroups {
-		config["groups"], err = cluster.HAConfig("groups")
+		config["groups"], err = h.HAConfig("groups")
 	}
 	return config, err
 }

@@ -11,8 +11,6 @@ import (
 // An haHost also has machine 100 and the stopped container 304 on pve1, and machine 204 on pve2.
 type haHost struct{ host }
 
-func (haHost) Recycled() ([]int, error) { return nil, nil }
-
 func (h haHost) BulkGuests([]int) ([]op.Observed, error) {
 	all, err := h.host.BulkGuests(nil)
 	for vmid, node := range map[int]string{302: "pve1", 303: "pve2", 304: "pve1"} {

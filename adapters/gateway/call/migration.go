@@ -81,7 +81,7 @@ func changesMaintenance(m matched) Verdict {
 // movedByHA returns the containers that HA moves off a node for maintenance, or back to it. HA notes which node each has left
 // (pve-ha-manager HA/Manager.pm#next_state_started).
 func movedByHA(h Host, node string, back bool) (vmids []int, _ error) {
-	status, err := audited(h, "/cluster/ha/status/manager_status")
+	status, err := h.AuditedSettings("/cluster/ha/status/manager_status")
 	if err != nil {
 		return nil, err
 	}

@@ -37,14 +37,14 @@ func changesNextID(m matched) Verdict {
 // presentSwitches returns the switches of next-id that may be on. The host silently hides the option from readers without
 // Sys.Audit, so for them that is all switches.
 func presentSwitches(h Host, path string) ([]string, error) {
-	options, err := audited(h, path)
+	options, err := h.AuditedSettings(path)
 	if err != nil {
 		return nil, err
 	}
 	if option, shown := options["next-id"]; shown {
 		return switchesOn(option), nil
 	}
-	rights, err := audited(h, "/access/permissions?path=/")
+	rights, err := h.AuditedSettings("/access/permissions?path=/")
 	if err != nil {
 		return nil, err
 	}

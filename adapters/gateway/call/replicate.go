@@ -12,13 +12,6 @@ import (
 // A replication job only copies the disks that don't have replicate=0, and deletes its copies of the others (pve-guest-common
 // Replication.pm#prepare).
 
-// A replicatingHost is a Host that knows replication jobs. No other Host can judge a call that turns replication off.
-type replicatingHost interface {
-	// ReplicatedConfig returns the configuration at a path if its guest has a replication job, and otherwise nil. The caller may be
-	// unable to read it, so verdicts must not quote the values.
-	ReplicatedConfig(path string, vmid int) (map[string]string, error)
-}
-
 var replicateOff = regexp.MustCompile(`(?i)(?:^|,)\s*replicate=(?:0|off|no|false)\s*(?:,|$)`)
 
 // unreplicatedVolumes returns the existing volumes for which a change of a guest's configuration has replicate=0. Devices, bind
@@ -44,11 +37,7 @@ func (m matched) dependsOnReplication(otherwise Verdict) Verdict {
 	}
 
 	v := m.depends(func(h Host) (Verdict, error) {
-		cluster, ok := h.(replicatingHost)
-		if !ok {
-			return refuse("replicate: the replication jobs can't be read: leave it out"), nil
-		}
-		now, err := cluster.ReplicatedConfig(m.Path, id)
+		now, err := h.ReplicatedConfig(m.Path, id)
 		if err != nil || !m.dropsReplica(now) {
 			return otherwise, err
 		}

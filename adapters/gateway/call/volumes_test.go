@@ -39,6 +39,8 @@ func TestOnlyFilesOfNoGuestCountAsFiles(t *testing.T) {
 // A cephHost answers as Ceph does for the pool "new".
 type cephHost struct{ host }
 
+func (h cephHost) AuditedSettings(path string) (map[string]string, error) { return h.Settings(path) }
+
 func (h cephHost) Settings(path string) (map[string]string, error) {
 	if path == "/nodes/pve1/ceph/pool/new/status" {
 		return nil, errors.New("error with 'osd pool get': mon_cmd failed - unrecognized pool 'new'")

@@ -24,6 +24,13 @@ type Engine interface {
 // Orders reports the status of the order to which an op belongs. *request.Desk implements it.
 type Orders interface {
 	Status(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
+	// Stored returns the statuses of ended orders without folding their streams.
+	Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]request.Ended
+
+	// These know which orders may have run after the backup from which the ledger was restored.
+	RestoredAt() time.Time
+	MayHaveRun(ctx context.Context, n op.Nonce, audience string) (bool, error)
+	CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audience string) job.Answer
 }
 
 // Config holds the data sources of the routes. Every field is optional.

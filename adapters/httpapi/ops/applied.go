@@ -21,7 +21,7 @@ import (
 
 // AppliedKeys lists spent nonces. *appliedkeys.Keys implements it.
 type AppliedKeys interface {
-	List(ctx context.Context, after eventstore.Position, limit int) (appliedkeys.Page, error)
+	List(ctx context.Context, guest string, after eventstore.Position, limit int) (appliedkeys.Page, error)
 }
 
 type appliedInput struct {
@@ -94,7 +94,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		after = eventstore.Position(p)
 	}
 
-	page, err := a.appliedPage(ctx, in, after)
+	page, err := a.Applied.List(ctx, strings.TrimSpace(in.Guest), after, in.Limit)
 	if err != nil {
 		return nil, a.Fault(ctx, "list applied nonces", err)
 	}
@@ -126,18 +126,4 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		out.Body.Next = prefix + strconv.FormatUint(uint64(page.Next), 10)
 	}
 	return out, nil
-}
-
-// appliedByGuest are AppliedKeys with an index of guests. *appliedkeys.Keys implements it.
-type appliedByGuest interface {
-	ListGuest(ctx context.Context, guest string, after eventstore.Position, limit int) (appliedkeys.Page, error)
-}
-
-var _ appliedByGuest = (*appliedkeys.Keys)(nil)
-
-func (a *api) appliedPage(ctx context.Context, in *appliedInput, after eventstore.Position) (appliedkeys.Page, error) {
-	if keys, ok := a.Applied.(appliedByGuest); ok {
-		return keys.ListGuest(ctx, strings.TrimSpace(in.Guest), after, in.Limit)
-	}
-	return a.Applied.List(ctx, after, in.Limit)
 }

@@ -138,8 +138,8 @@ func (a *api) getApplied(ctx context.Context, in *appliedNonceInput) (*appliedOu
 		out.Body.PayloadSHA256 = o.Payload.String()
 	}
 
-	if orders, ok := restored(a.Orders); ok {
-		mayHaveRun, err := orders.MayHaveRun(ctx, n, in.Audience)
+	if isRestored(a.Orders) {
+		mayHaveRun, err := a.Orders.MayHaveRun(ctx, n, in.Audience)
 		if err != nil {
 			return nil, a.Fault(ctx, "read an order", err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
@@ -27,6 +28,8 @@ type Status interface {
 	List(ctx context.Context, q status.Query) (status.Page, error)
 	Count(ctx context.Context, q status.Query) (status.Counts, error)
 	Decisions(ctx context.Context, q status.Query) (status.DecisionPage, error)
+	StoredLateCalls(ctx context.Context) ([]outside.LateCall, error)
+	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)
 	WaitFor(ctx context.Context, p eventstore.Position) error
 	Lag() projections.Lag
 }

@@ -32,13 +32,6 @@ func (a *api) statusOf(ctx context.Context, n op.Nonce) (*request.Status, error)
 	return &s, nil
 }
 
-// storedOrders are Orders that know the statuses of ended orders without folding their streams. *request.Desk implements it.
-type storedOrders interface {
-	Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]request.Ended
-}
-
-var _ storedOrders = (*request.Desk)(nil)
-
 // statusesOf returns the statuses for the rows of a page. While the ledger is down, they are nil, so that the list still works.
 func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Status {
 	const readers = 8 // a database's round trips would add up
@@ -50,8 +43,8 @@ func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Sta
 
 	all := make([]*request.Status, len(nonces))
 	var stored map[op.Nonce]request.Ended
-	if orders, ok := a.Orders.(storedOrders); ok {
-		stored = orders.Stored(ctx, nonces)
+	if a.Orders != nil {
+		stored = a.Orders.Stored(ctx, nonces)
 	}
 
 	var reading sync.WaitGroup

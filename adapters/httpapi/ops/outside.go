@@ -37,11 +37,6 @@ func destroyedOf(e *outside.Destroyed) Destroyed {
 	}
 }
 
-// lateCalls is a part of [Status] that older implementations lack.
-type lateCalls interface {
-	StoredLateCalls(ctx context.Context) ([]outside.LateCall, error)
-}
-
 // activeLateCalls lists the late calls in the form of things that were destroyed outside writ, which older clients can show. Its cursor
 // is the time of the newest one to list.
 func (a *api) activeLateCalls(ctx context.Context, q status.Query, cursor string) (p activityPart, err error) {
@@ -49,12 +44,8 @@ func (a *api) activeLateCalls(ctx context.Context, q status.Query, cursor string
 	if err != nil {
 		return p, errActivityCursor
 	}
-	view, hasThem := a.Status.(lateCalls)
-	if !hasThem {
-		return p, nil
-	}
 
-	calls, err := view.StoredLateCalls(ctx)
+	calls, err := a.Status.StoredLateCalls(ctx)
 	for _, c := range calls {
 		isUnlisted := newest == 0 || c.At.UnixNano() <= newest
 		isFollowed := q.Orders[strings.TrimSuffix(c.NonceShort, "…")]

@@ -227,9 +227,7 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 		item.WaitsFor = "evidence from the host, which recovery keeps checking for; or a signed resolution"
 	}
 
-	if adviser, ok := a.RecoveryEngine.(job.Adviser); ok {
-		item.Advice = adviser.Advise(&o)
-	}
+	item.Advice = a.RecoveryEngine.Advise(&o)
 	if item.Advice != nil {
 		item.Detail = cmp.Or(item.Advice.Evidence, item.Detail)
 		item.NextCheck = item.Advice.NextCheck.UTC()
@@ -338,6 +336,7 @@ func identity(seen op.Observed) string {
 
 // A RecoveryEngine settles the ops that it couldn't finish.
 type RecoveryEngine interface {
+	job.Adviser
 	Resolve(ctx context.Context, raw []byte, caller string) job.Answer
 	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
 	Unresolved() []job.Answer

@@ -125,8 +125,8 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 		return nil, tooLate(n, ans)
 	}
 
-	if orders, ok := restored(a.orders); ok {
-		ans = orders.CorrectAnswer(ctx, ans, n, in.Audience)
+	if isRestored(a.orders) {
+		ans = a.orders.CorrectAnswer(ctx, ans, n, in.Audience)
 	}
 	return &settledOutput{Body: settled(ans)}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -132,7 +133,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 	var coming []request.Coming
 	var unlisted error
 	if in.State == "" {
-		coming, unlisted = a.listComing(ctx) // first, because removals move from there into the recycle bin
+		coming, unlisted = a.desk.ListComing(ctx, requester(ctx)) // first, because removals move from there into the recycle bin
 	}
 	coming = slices.DeleteFunc(coming, func(c request.Coming) bool {
 		return !matches(string(c.Nonce), c.Name, ops.TargetOf(c.Target), c.Since)
@@ -165,7 +166,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 			g.Since = r.Since.UTC()
 		}
 		s := r.OrderStatus()
-		g.OutcomeUnknown = s.Guest == bin.StateDestroying && a.isIndeterminate(r.Nonce)
+		g.OutcomeUnknown = s.Guest == bin.StateDestroying && job.IsIndeterminate(a.engine.Unresolved(), r.Nonce)
 		out.Body.Guests = append(out.Body.Guests, g)
 
 		if !s.GuestKept() {

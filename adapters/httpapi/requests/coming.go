@@ -1,7 +1,6 @@
 package requests
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -28,21 +27,6 @@ type ComingGuest struct {
 	Since       time.Time  `json:"since" doc:"When it was ordered."`
 	Stage       string     `json:"stage" enum:"queued,waiting,sent" doc:"queued: the order waits for its turn, and goes on without people. waiting: it needs approvals, or waits for its day. sent: its call may have reached Proxmox VE."`
 	ToBin       bool       `json:"to_bin,omitzero" doc:"The guest may be on its way into the recycle bin."`
-}
-
-// comingDesk isn't part of Desk, because that interface is released.
-type comingDesk interface {
-	ListComing(ctx context.Context, by request.Caller) ([]request.Coming, error)
-}
-
-var _ comingDesk = (*request.Desk)(nil)
-
-func (a *api) listComing(ctx context.Context) ([]request.Coming, error) {
-	desk, ok := a.desk.(comingDesk)
-	if !ok {
-		return nil, nil
-	}
-	return desk.ListComing(ctx, requester(ctx))
 }
 
 // comingOf leaves out the removals that have arrived in the recycle bin. It returns nil if there is nothing to say.

@@ -9,12 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-type declinableFinder interface {
-	Declinable(ctx context.Context, by request.Caller, guest string) ([]request.Status, error)
-}
-
-var _ declinableFinder = (*request.Desk)(nil)
-
 // A DeclinableList has the orders for a guest to which the caller can still say no.
 type DeclinableList struct {
 	Orders []request.Status `json:"orders" nullable:"false"`
@@ -38,12 +32,7 @@ func (a *ordersAPI) registerDeclinable() {
 }
 
 func (a *ordersAPI) listDeclinable(ctx context.Context, in *declinableInput) (*declinableOutput, error) {
-	finder, ok := a.orders.(declinableFinder)
-	if !ok {
-		return nil, a.requestProblem(ctx, request.ErrNotFound)
-	}
-
-	found, err := finder.Declinable(ctx, keeper(ctx), in.Guest)
+	found, err := a.orders.Declinable(ctx, keeper(ctx), in.Guest)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}

@@ -22,6 +22,7 @@ import (
 type Orders interface {
 	ops.Orders
 	Finder
+	Declinable(ctx context.Context, by request.Caller, guest string) ([]request.Status, error)
 	Preview(ctx context.Context, other *gate.Policy) ([]request.StatusChange, error)
 }
 
@@ -76,15 +77,14 @@ const (
 	maxIDLength = 128
 )
 
-// RegisterOrders adds the routes for the status of orders. If list is a Finder, ops without a request have short ids, too.
-func RegisterOrders(routes *route.Routes, orders Orders, list ops.Status) {
+// RegisterOrders adds the routes for the status of orders. Unless list is nil, ops without a request have short ids, too.
+func RegisterOrders(routes *route.Routes, orders Orders, list Finder) {
 	a := &ordersAPI{api: api{Routes: routes}, orders: orders, finders: []Finder{orders}, waiters: make(chan struct{}, maxWaiters)}
-	if f, ok := list.(Finder); ok {
-		a.finders = append(a.finders, f)
+	if list != nil {
+		a.finders = append(a.finders, list)
 	}
-	if restored, ok := orders.(interface{ RestoredAt() time.Time }); ok {
-		routes.WasRestored = !restored.RestoredAt().IsZero()
-	}
+
+	routes.WasRestored = !orders.RestoredAt().IsZero()
 	routes.OrdersWithID = func(ctx context.Context, id string) (nonces []op.Nonce, _ error) {
 		found, err := a.withID(ctx, id)
 		for i := range found {

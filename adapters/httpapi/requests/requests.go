@@ -14,6 +14,7 @@ import (
 // A Desk accepts requests and signatures. *request.Desk implements it. Any error other than request.ErrNotFound, a
 // *request.RefusedError or a *request.UnavailableError is internal.
 type Desk interface {
+	Orders
 	Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error)
 	Approve(ctx context.Context, by request.Caller, n op.Nonce, s request.Signature) (request.Request, error)
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
@@ -21,7 +22,9 @@ type Desk interface {
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	List(ctx context.Context, by request.Caller, q request.Query) (request.Page, error)
 	Obstacles(ctx context.Context, r request.Request) op.Obstacles
+	Objections(ctx context.Context, by request.Caller, r request.Request) ([]*request.No, error)
 	UpdateAndListBin(ctx context.Context, by request.Caller) (all []request.Recycled, unreadable int, err error)
+	ListComing(ctx context.Context, by request.Caller) ([]request.Coming, error)
 	UsesBin(ctx context.Context) bool
 }
 
@@ -98,19 +101,8 @@ type LastNo struct {
 	Reason  string    `json:"reason"`
 }
 
-// A noFinder is a desk that finds earlier declines and keeps.
-type noFinder interface {
-	Objections(ctx context.Context, by request.Caller, r request.Request) ([]*request.No, error)
-}
-
-var _ noFinder = (*request.Desk)(nil)
-
 func (a *api) addObjections(ctx context.Context, v *OpRequest, r request.Request) {
-	finder, ok := a.desk.(noFinder)
-	if !ok {
-		return
-	}
-	all, err := finder.Objections(ctx, requester(ctx), r)
+	all, err := a.desk.Objections(ctx, requester(ctx), r)
 	v.LastNoUnknown = err != nil
 	for _, no := range all {
 		outcome := request.OutcomeDeclined

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -17,21 +16,14 @@ type StoppedRotation struct {
 	StandingOrder string `json:"standing_order" doc:"The id of its standing order. To let the tool go on, run: writ standing renew ID --kept VMID"`
 }
 
-// A rotationDesk is a StandingDesk that knows which rotations a keep stops.
-type rotationDesk interface {
-	StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error)
-}
-
-var _ rotationDesk = (*standing.Desk)(nil)
-
 // stoppedRotations returns nothing after an error, because the keep itself has succeeded.
 func (a *api) stoppedRotations(ctx context.Context, vmid int) (all []StoppedRotation) {
-	if a.rotations == nil {
+	if a.standing == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	orders, err := a.rotations.StoppedByKeep(ctx, vmid)
+	orders, err := a.standing.StoppedByKeep(ctx, vmid)
 	if err != nil {
 		a.Log.Warn("can't list the tools that a keep stops", "vmid", vmid, "err", err)
 	}

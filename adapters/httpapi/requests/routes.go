@@ -96,28 +96,20 @@ type (
 type api struct {
 	*route.Routes
 
-	desk      Desk
-	engine    Engine
-	rotations rotationDesk // optional
+	desk     Desk
+	engine   Engine
+	standing StandingDesk // optional
 }
 
 // An Engine returns the state of a request's op.
 type Engine interface {
 	Wait(ctx context.Context, n op.Nonce) job.Answer
-}
-
-// isIndeterminate reports whether recovery can't tell how an op has ended, if the engine knows that.
-func (a *api) isIndeterminate(n op.Nonce) bool {
-	recovery, ok := a.engine.(request.Recovery)
-	return ok && slices.ContainsFunc(recovery.Unresolved(), func(o job.Answer) bool {
-		return o.Nonce == n && o.Outcome == job.Indeterminate
-	})
+	Unresolved() []job.Answer
 }
 
 // RegisterWithStanding adds the routes. Unless orders is nil, the response to a keep names the tools that it stops.
 func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders StandingDesk) {
-	a := &api{Routes: routes, desk: desk, engine: engine}
-	a.rotations, _ = orders.(rotationDesk)
+	a := &api{Routes: routes, desk: desk, engine: engine, standing: orders}
 
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "make-request", Path: "/v1/requests", Summary: "Request an operation", DefaultStatus: http.StatusCreated,

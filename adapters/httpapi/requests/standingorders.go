@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
 
@@ -24,6 +25,10 @@ type StandingDesk interface {
 	Add(ctx context.Context, by string, envelope []byte) (standing.Shown, error)
 	Get(ctx context.Context, order op.Nonce) (standing.Shown, error)
 	List(ctx context.Context) ([]standing.Shown, standing.Freeze, error)
+	// ListRecent is List without the orders that ended long ago.
+	ListRecent(ctx context.Context) (recent []standing.Shown, older int, _ standing.Freeze, _ error)
+	// StoppedByKeep returns the rotations that a guest's keep stops.
+	StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error)
 	Void(ctx context.Context, by string, order op.Nonce, reason string) (standing.Shown, error)
 	Freeze(ctx context.Context, by, reason string) (standing.Freeze, error)
 	Unfreeze(ctx context.Context, by string, envelope []byte) (standing.Freeze, error)
@@ -292,16 +297,9 @@ type standingListInput struct {
 	Recent    bool   `query:"recent" doc:"Leave out the standing orders that ended over 30 days ago, and no longer affect any other."`
 }
 
-// A recentLister is a StandingDesk that can skip old orders.
-type recentLister interface {
-	ListRecent(ctx context.Context) (recent []standing.Shown, older int, _ standing.Freeze, _ error)
-}
-
-var _ recentLister = (*standing.Desk)(nil)
-
 func (a *standingAPI) list(ctx context.Context, onlyRecent bool) (_ []standing.Shown, older int, _ standing.Freeze, _ error) {
-	if desk, ok := a.desk.(recentLister); ok && onlyRecent {
-		return desk.ListRecent(ctx)
+	if onlyRecent {
+		return a.desk.ListRecent(ctx)
 	}
 	all, freeze, err := a.desk.List(ctx)
 	return all, 0, freeze, err

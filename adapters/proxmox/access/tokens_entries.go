@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/domain/host"
 )
 
 const (
@@ -20,8 +19,6 @@ const (
 	maxAttachment = 5 << 10
 )
 
-var _ host.Attachments = (*ServiceUser)(nil)
-
 // Entries implements host.Entries.
 func (s *ServiceUser) Entries(ctx context.Context) ([]string, error) {
 	_, list, err := s.tokensLike(ctx, api.EntryTokenForm.MatchString)
@@ -32,13 +29,8 @@ func (s *ServiceUser) Entries(ctx context.Context) ([]string, error) {
 	return all, err
 }
 
-// Enter implements host.Entries with a token that has expired and has no rights.
-func (s *ServiceUser) Enter(ctx context.Context, name string) error {
-	return s.EnterWith(ctx, name, nil)
-}
-
-// EnterWith implements host.Attachments with the token's comment.
-func (s *ServiceUser) EnterWith(ctx context.Context, name string, data []byte) error {
+// Enter implements host.Entries with a token that has expired and has no rights. Its comment holds the data.
+func (s *ServiceUser) Enter(ctx context.Context, name string, data []byte) error {
 	comment := entryComment
 	if len(data) > 0 && len(data) <= maxAttachment {
 		if strings.HasPrefix(name, "k-policy-") {
@@ -56,7 +48,7 @@ func (s *ServiceUser) EnterWith(ctx context.Context, name string, data []byte) e
 	return nil
 }
 
-// Attachment implements host.Attachments.
+// Attachment implements host.Entries.
 func (s *ServiceUser) Attachment(ctx context.Context, credential string) (data []byte, _ error) {
 	_, list, err := s.tokensLike(ctx, func(name string) bool { return s.User+"!"+name == credential })
 	for _, t := range list {

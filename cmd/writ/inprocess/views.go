@@ -18,7 +18,7 @@ func (s *Service) AppliedKeys(ctx context.Context) iter.Seq2[appliedkeys.Entry, 
 		var page appliedkeys.Page
 		for more := true; more; more = page.Next != 0 {
 			err := s.readView(ctx, appliedkeys.View{}, func(ctx context.Context, view *projections.Runner) (err error) {
-				page, err = appliedkeys.Current(view).List(ctx, page.Next, appliedkeys.MaxLimit)
+				page, err = appliedkeys.Current(view).List(ctx, "", page.Next, appliedkeys.MaxLimit)
 				for i := 0; i < len(page.Entries) && err == nil; i++ {
 					err = s.addMayHaveRun(ctx, &page.Entries[i])
 				}

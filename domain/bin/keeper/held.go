@@ -76,16 +76,16 @@ func (k *Keeper) watchAvailability(ctx context.Context) {
 	var err error
 	now.offline, err = k.cfg.Host.OfflineNodes(ctx)
 	now.failed = err != nil
-	if h, ok := k.cfg.Host.(StorageHost); ok && !now.failed {
-		now.storages, _ = h.ActiveStorages(ctx) // after an error, the next read counts every storage as back
+	if !now.failed {
+		now.storages, _ = k.cfg.Host.ActiveStorages(ctx) // after an error, the next read counts every storage as back
 	}
 
 	var guests map[int]host.ListedGuest
 	if k.hasGuest(func(entry *guestEntry) bool { return entry.locked }) {
 		guests, _ = k.cfg.Host.GuestStates(ctx) // the next call tries again
 	}
-	if h, ok := k.cfg.Host.(StorageProber); ok && !now.failed {
-		now.asked = k.askStorages(ctx, h)
+	if !now.failed {
+		now.asked = k.askStorages(ctx)
 	}
 
 	k.mu.Lock()
@@ -119,7 +119,7 @@ func (a *advance) suspectStorages(s bin.Step) (all []lane) {
 }
 
 // askStorages asks the storages of all held guests at once, because one that is off can hang.
-func (k *Keeper) askStorages(ctx context.Context, h StorageProber) map[lane]bool {
+func (k *Keeper) askStorages(ctx context.Context) map[lane]bool {
 	active := make(map[lane]bool)
 	k.mu.Lock()
 	for _, entry := range k.guestCache {
@@ -133,7 +133,7 @@ func (k *Keeper) askStorages(ctx context.Context, h StorageProber) map[lane]bool
 	var asking sync.WaitGroup
 	for _, at := range slices.Collect(maps.Keys(active)) {
 		asking.Go(func() {
-			is, _ := h.IsStorageActive(ctx, at.node, at.storage) // without an answer, it counts as off
+			is, _ := k.cfg.Host.IsStorageActive(ctx, at.node, at.storage) // without an answer, it counts as off
 			k.mu.Lock()
 			defer k.mu.Unlock()
 			active[at] = is

@@ -65,6 +65,10 @@ type Host interface {
 	GuestStates(ctx context.Context) (map[int]host.ListedGuest, error)
 	// OfflineNodes returns the members of the cluster that are off.
 	OfflineNodes(ctx context.Context) ([]string, error)
+	// ActiveStorages returns a name for each storage on each node that can use it, so that the keeper notices when one is back.
+	ActiveStorages(ctx context.Context) ([]string, error)
+	// IsStorageActive asks a storage itself whether it is active.
+	IsStorageActive(ctx context.Context, node, storage string) (bool, error)
 	// NodeTime reads a node's clock, truncated to seconds.
 	NodeTime(ctx context.Context, node string) (time.Time, error)
 	// Started returns a task that may have started or replaced a guest after since, or "" if there is none. The target
@@ -75,17 +79,6 @@ type Host interface {
 	FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error)
 	// ReadOnce returns a context under which the host is asked each question once.
 	ReadOnce(ctx context.Context) context.Context
-}
-
-// A StorageHost is a Host that lists its storages, so that the keeper notices when one is back.
-type StorageHost interface {
-	// ActiveStorages returns a name for each storage on each node that can use it.
-	ActiveStorages(ctx context.Context) ([]string, error)
-}
-
-// A StorageProber is a Host that can ask a storage itself whether it is active.
-type StorageProber interface {
-	IsStorageActive(ctx context.Context, node, storage string) (bool, error)
 }
 
 // A Desk is the keeper's view of the request desk.

@@ -12,13 +12,6 @@ import (
 const withoutNetworkCard = "standing orders recognise a container by its MAC address, and this one has no network card: " +
 	"approve this request, and create such containers with a disconnected card (link_down=1)"
 
-// A recycler is an implementation of Requests that has a recycle bin.
-type recycler interface {
-	WouldRecycle(ctx context.Context, by request.Caller, spec request.Spec) (bool, error)
-}
-
-var _ recycler = (*request.Desk)(nil)
-
 // removeContainer is askPeople for the destroy of a container. Only a stopped guest can wait in the recycle bin, so force becomes a
 // stop, and then a removal without force.
 func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
@@ -26,14 +19,14 @@ func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
 		p.verdict = verdict{why: op.Because(withoutNetworkCard)}
 	}
 
-	requests, recycles := d.cfg.Requests.(recycler)
-	if force := p.order.Intent.Params.Force; !recycles || force == nil || !*force || p.call.seen.Status != "running" {
+	if force := p.order.Intent.Params.Force; force == nil || !*force || p.call.seen.Status != "running" {
 		return d.askPeople(ctx, p)
 	}
 
 	// Like the host, check the removal first: a refused call must leave the container running.
+	var recycles bool
 	err := d.withSpec(ctx, p, func(by request.Caller, spec request.Spec) (err error) {
-		recycles, err = requests.WouldRecycle(ctx, by, spec)
+		recycles, err = d.cfg.Requests.WouldRecycle(ctx, by, spec)
 		return err
 	})
 	if err != nil {

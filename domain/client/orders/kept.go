@@ -179,13 +179,6 @@ func whyKept(k *bin.Keep) op.Obstacle {
 // maxKeepReason leaves room in a request's reason for how to lift the keep.
 const maxKeepReason = 80
 
-// A renewer is a standing.Orderer that knows which orders people can renew.
-type renewer interface {
-	OrderToRenew(ctx context.Context, a standing.ClientOp) op.Nonce
-}
-
-var _ renewer = (*standing.Desk)(nil)
-
 // whyNotLifted is whyKept with how to lift the keep. It returns no obstacle unless a keep is why no standing order covers the op.
 func (d *Desk) whyNotLifted(ctx context.Context, a standing.ClientOp, notCovered error) op.Obstacle {
 	k := newest(a.Keeps)
@@ -198,10 +191,8 @@ func (d *Desk) whyNotLifted(ctx context.Context, a standing.ClientOp, notCovered
 
 	k.Reason = text.Shorten(k.Reason, maxKeepReason)
 	guest := a.Keeps[0].Guest
-	if desk, ok := d.cfg.Standing.(renewer); ok {
-		if order := desk.OrderToRenew(ctx, a); order != "" {
-			return op.Becausef("%s. To lift that, run %s", whyKept(k), standing.CommandToLift([]op.Nonce{order}, guest.VMID))
-		}
+	if order := d.cfg.Standing.OrderToRenew(ctx, a); order != "" {
+		return op.Becausef("%s. To lift that, run %s", whyKept(k), standing.CommandToLift([]op.Nonce{order}, guest.VMID))
 	}
 	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}]", whyKept(k), guest.Type, guest.VMID)
 }

@@ -80,6 +80,7 @@ type Host interface {
 // Requests collects approvals. *request.Desk implements it.
 type Requests interface {
 	Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error)
+	WouldRecycle(ctx context.Context, by request.Caller, spec request.Spec) (bool, error)
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Caller) error
 	Again(ctx context.Context, by request.Caller, n op.Nonce) error

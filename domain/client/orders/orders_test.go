@@ -157,6 +157,14 @@ func (w *world) apply(n op.Nonce) {
 	s.At(now).Succeeded()
 }
 
+// OrderToRenew knows no order, because none has undo.
+func (*world) OrderToRenew(context.Context, standing.ClientOp) op.Nonce { return "" }
+
+// WouldRecycle says no, because this world has no recycle bin.
+func (*world) WouldRecycle(context.Context, request.Caller, request.Spec) (bool, error) {
+	return false, nil
+}
+
 func (w *world) Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error) {
 	time.Sleep(w.takes)
 	w.mu.Lock()

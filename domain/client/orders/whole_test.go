@@ -107,6 +107,27 @@ func (l lister) Open(ctx context.Context) (all []op.Nonce, _ error) {
 	return all, nil
 }
 
+func (l lister) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
+	all, err := l.Open(ctx)
+	return slices.DeleteFunc(all, func(n op.Nonce) bool { return !strings.HasPrefix(string(n), prefix) }), err
+}
+
+func (l lister) Call(ctx context.Context, n op.Nonce) (found *client.Order, _ error) {
+	for e, err := range l.s.Memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{client.StreamPrefix}}) {
+		if err != nil {
+			return nil, err
+		}
+
+		event, _ := client.Decode(e.Type, e.Data)
+		if ordered, ok := event.(*client.Ordered); ok && ordered.Nonce == n {
+			found = &client.Order{Ordered: *ordered}
+		} else if refused, ok := event.(*client.Refused); ok && refused.Nonce == n && found != nil {
+			found.Refused = refused
+		}
+	}
+	return found, nil
+}
+
 func (l lister) List(ctx context.Context, _ string, _ request.Query) ([]op.Nonce, string, error) {
 	all, err := l.Open(ctx)
 	return all, "", err

@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -55,11 +54,10 @@ func (r register) attachmentOf(ctx context.Context, t Trace) []byte {
 		e, _, _ := eventAt(ctx, r.store, t.Stream, t.revision)
 		return e.Data
 	}
-	ledger, ok := r.store.(journal.Ledger) // only the released names accept less
-	if !ok || !t.IsKeep() || bin.IsVolumeStream(t.Stream) {
+	if !t.IsKeep() || bin.IsVolumeStream(t.Stream) {
 		return nil
 	}
-	g, err := bin.Load(ctx, ledger, t.Stream)
+	g, err := bin.Load(ctx, r.store, t.Stream)
 	if err != nil || g.State == bin.StateLeaving { // people may have changed its identity, which only MarksRemoved records
 		return nil
 	}
@@ -76,11 +74,10 @@ func (r register) attachmentOf(ctx context.Context, t Trace) []byte {
 
 // enter writes a trace, even if its attachment can't be read. The name is what halts an older copy.
 func (r register) enter(ctx context.Context, t Trace) error {
-	attachments, ok := r.entries.(host.Attachments)
 	data := r.attachmentOf(ctx, t)
 	aead, hasKey, _ := attachmentCipher(ctx, r.store)
-	if !ok || !hasKey || len(data) == 0 {
-		return r.entries.Enter(ctx, t.name())
+	if !hasKey || len(data) == 0 {
+		return r.entries.Enter(ctx, t.name(), nil)
 	}
 	var packed bytes.Buffer
 	w, _ := flate.NewWriterDict(&packed, flate.BestCompression, t.dictionary()) // the level is valid, and a buffer never fails
@@ -90,7 +87,7 @@ func (r register) enter(ctx context.Context, t Trace) error {
 	if t.IsKeep() && len(sealed) > maxKeepAttachment {
 		sealed = nil
 	}
-	return attachments.EnterWith(ctx, t.name(), sealed)
+	return r.entries.Enter(ctx, t.name(), sealed)
 }
 
 // AttachedPolicy returns the policy that a trace stands for. It returns false if the host has no intact copy of it.
@@ -105,12 +102,11 @@ func (t Trace) AttachedKeep(ctx context.Context, store eventstore.Reader, entrie
 }
 
 func attached[T any](ctx context.Context, t Trace, store eventstore.Reader, entries host.Entries) (value T, found bool, _ error) {
-	attachments, ok := entries.(host.Attachments)
 	aead, hasKey, err := attachmentCipher(ctx, store)
-	if !ok || !hasKey {
+	if !hasKey {
 		return value, false, err
 	}
-	sealed, err := attachments.Attachment(ctx, t.credential)
+	sealed, err := entries.Attachment(ctx, t.credential)
 	if err != nil {
 		return value, false, err
 	}

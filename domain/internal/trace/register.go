@@ -23,13 +23,13 @@ var errMissing = errors.New("a trace is missing")
 
 // A register reads and writes the host's traces. It is not safe for concurrent use.
 type register struct {
-	store    eventstore.Reader
+	store    journal.Ledger
 	entries  host.Entries
 	accepted map[string]eventstore.Position
 	recorded map[string]eventstore.Position // by credential; an event never moves
 }
 
-func newRegister(store eventstore.Reader, entries host.Entries, accepted map[string]eventstore.Position) register {
+func newRegister(store journal.Ledger, entries host.Entries, accepted map[string]eventstore.Position) register {
 	return register{store, entries, accepted, make(map[string]eventstore.Position)}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -46,7 +47,7 @@ type Traces struct {
 // Follow starts at the ledger's end, and finds earlier events in the index. accepted has the credentials that people have accepted
 // as lost.
 func Follow(
-	ctx context.Context, store eventstore.Reader, entries host.Entries, accepted map[string]eventstore.Position, index Index,
+	ctx context.Context, store journal.Ledger, entries host.Entries, accepted map[string]eventstore.Position, index Index,
 ) (*Traces, error) {
 	end, err := store.Newest(ctx)
 	return &Traces{register: newRegister(store, entries, accepted), index: index, writing: make(chan struct{}, 1), read: end}, err

@@ -4,9 +4,11 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
@@ -51,7 +53,7 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			return err
 		},
 		OnGuest: p.opsOnGuest, Clock: p, Random: p.draw, CheckSpace: func() error { return nil },
-		Unfinished: p.pending, Attempted: p.attempted, Unsuccessful: p.unsuccessful, OpsIn: p.opsIn,
+		UnfinishedOn: p.unfinishedOn, Attempted: p.attempted, Unsuccessful: p.unsuccessful, OpsIn: p.opsIn,
 		StandingOrders: p.standingOrders,
 		Frozen:         func(context.Context) error { return s.requests.frozen },
 	}))
@@ -93,6 +95,22 @@ func (l openRequests) List(ctx context.Context, _ string, q request.Query) (open
 	return open[:min(len(open), q.Limit)], "", err
 }
 
+// Call finds nothing, because there is no gateway.
+func (openRequests) Call(context.Context, op.Nonce) (*client.Order, error) {
+	return nil, nil //nolint:nilnil // as the interface demands
+}
+
+func (l openRequests) WithPrefix(ctx context.Context, prefix string) (found []op.Nonce, err error) {
+	err = store{l.by.copy, l.by}.read(ctx, "the requests with an id", func() {
+		for _, o := range l.by.sim.requests.all {
+			if !o.lost && strings.HasPrefix(string(o.nonce), prefix) {
+				found = append(found, o.nonce)
+			}
+		}
+	})
+	return found, err
+}
+
 // ofGuest lists the requests for a VMID as the service does: open ones first, then the newest.
 func (l openRequests) ofGuest(ctx context.Context, vmid string) ([]op.Nonce, error) {
 	var open, ended []op.Nonce
@@ -132,6 +150,15 @@ func (p *process) opsOnGuest(ctx context.Context, vmid int, _ time.Time) (found 
 		}
 	})
 	return found, err
+}
+
+// unfinishedOn lists the ops in flight on the wanted targets, and those whose target the simulation doesn't know.
+func (p *process) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
+	all, err := p.pending(ctx)
+	return slices.DeleteFunc(all, func(n op.Nonce) bool {
+		o := p.sim.orders[n]
+		return o != nil && !wanted(o.doc.Target)
+	}), err
 }
 
 // listOps is the service's list of ops, newest first. That list takes the target of an unclaimed op from its request.

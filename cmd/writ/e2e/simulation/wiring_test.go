@@ -25,7 +25,6 @@ var unwired = map[string]string{
 	"Go":         "the scheduler must know every goroutine, or a seed would have several histories",
 
 	"AwaitRequests": "no view is built: the list of requests is always ready",
-	"UnfinishedOn":  "it only spares a keep from reading the orders of other guests, which Unfinished lists, too",
 
 	"Pins":        "no backup job prunes here; TestPinsNeedNoPeopleAfterAFault plays pins under faults",
 	"AllUpgraded": "only pins ask for it",

@@ -37,6 +37,8 @@ type Ledger struct {
 	close  func() error
 }
 
+var _, _ eventstore.Stepper = (*Ledger)(nil), (*pebblestore.Store)(nil)
+
 // Step implements [eventstore.Stepper] if the store does.
 func (l *Ledger) Step(after eventstore.Cursor) (eventstore.Cursor, bool) {
 	if s, can := l.Store.(eventstore.Stepper); can {

@@ -259,6 +259,12 @@ type noRequests struct{}
 
 func (noRequests) Open(context.Context) ([]op.Nonce, error) { return nil, nil }
 
+func (noRequests) WithPrefix(context.Context, string) ([]op.Nonce, error) { return nil, nil }
+
+func (noRequests) Call(context.Context, op.Nonce) (*client.Order, error) {
+	return nil, nil //nolint:nilnil // as the interface demands
+}
+
 func (noRequests) List(context.Context, string, request.Query) ([]op.Nonce, string, error) {
 	return nil, "", nil
 }

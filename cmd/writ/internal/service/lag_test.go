@@ -60,7 +60,7 @@ func TestReadersMissNothingWhileViewsLag(t *testing.T) {
 				t.Errorf("views %s late: got %v, %v, want the new request", late, page, err)
 			}
 			viewtest.NewStory(t, m, viewtest.Nonce(3)).Voided()
-			if page, err := appliedkeys.Current(s.views.of(appliedkeys.View{})).List(ctx, 0, 1); len(page.Entries) != 1 || err != nil {
+			if page, err := appliedkeys.Current(s.views.of(appliedkeys.View{})).List(ctx, "", 0, 1); len(page.Entries) != 1 || err != nil {
 				t.Errorf("views %s late: got %v, %v, want the void nonce", late, page.Entries, err)
 			}
 		})
