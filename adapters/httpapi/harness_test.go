@@ -78,8 +78,8 @@ func (f *fakeEngine) Resolve(_ context.Context, raw []byte, caller string) job.A
 	return f.settle(raw, caller)
 }
 
-func (f *fakeEngine) Void(_ context.Context, n op.Nonce, by, reason string) job.Answer {
-	return f.void(n, by, reason)
+func (f *fakeEngine) Void(_ context.Context, n op.Nonce, no op.No) job.Answer {
+	return f.void(n, no.By, no.Reason)
 }
 
 func (f *fakeEngine) Unresolved() []job.Answer     { return f.left }

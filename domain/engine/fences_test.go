@@ -335,7 +335,7 @@ func TestVoidLeavesProtectionToPeople(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := lostLaunch(t)
 		pass(time.Minute)
-		a := w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed")
+		a := w.engine.Void(context.Background(), d.Nonce, op.No{By: "alice", Reason: "ticket closed"})
 		w.wantOutcome(a, job.Voided)
 		if !strings.Contains(a.Detail, "qm set 105 --delete protection") {
 			t.Errorf("got %q, want it to name what is left to do", a.Detail)
@@ -393,7 +393,7 @@ func TestVoidStopsLiftingOfFence(t *testing.T) {
 					// at the same time, so every answer waits until the writ is voided.
 					void.Do(func() {
 						voided = true
-						w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed"), job.Voided)
+						w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, op.No{By: "alice", Reason: "ticket closed"}), job.Voided)
 					})
 				}
 				return 0, nil
@@ -416,7 +416,7 @@ func TestFenceIsNotLiftedAfterVoid(t *testing.T) {
 		w, d := lostLaunch(t)
 		pass(20 * time.Second)
 		stood := w.op(d.Nonce)
-		w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed"), job.Voided)
+		w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, op.No{By: "alice", Reason: "ticket closed"}), job.Voided)
 		release := job.NewRecovery(journal.Identity{}, journal.Intervals{}, stood)
 		release.Begin(systemClock{}.Now())
 		if c, ok := release.Step(systemClock{}.Now(), job.TargetLocked{}).(job.ReadOp); !ok {
@@ -502,7 +502,7 @@ func TestProtectionStaysForVoidedWrit(t *testing.T) {
 				}
 			}
 		}
-		w.wantOutcome(w.engine.Void(context.Background(), late.Nonce, "alice", "ticket closed"), job.Voided)
+		w.wantOutcome(w.engine.Void(context.Background(), late.Nonce, op.No{By: "alice", Reason: "ticket closed"}), job.Voided)
 		for range 20 * 60 {
 			if w.lifted() > 0 {
 				break

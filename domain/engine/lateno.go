@@ -15,17 +15,8 @@ import (
 //
 // Each side writes before it reads, so at least one of them sees the other.
 
-type ownVoidKey struct{}
-
-// AsOwnVoid marks the voids that the service has decided itself, although they name a caller.
-func AsOwnVoid(ctx context.Context) context.Context {
-	return context.WithValue(ctx, ownVoidKey{}, true)
-}
-
-// IsCallersNo reports whether a void is the decision of the caller that it names.
-func IsCallersNo(ctx context.Context, by string) bool {
-	return bin.IsCaller(by) && ctx.Value(ownVoidKey{}) == nil
-}
+// IsCallersNo reports whether a no is the decision of the caller that it names.
+func IsCallersNo(no op.No) bool { return bin.IsCaller(no.By) && !no.Own }
 
 // needsLateNo reports whether a caller's no counts, but can't be recorded in the op's own stream.
 func needsLateNo(o *op.Op, by string) bool {

@@ -41,7 +41,7 @@ func (w *world) announce(d signedop.Document) (reject func()) {
 
 func (w *world) sayNoLate(n op.Nonce, by string) {
 	w.t.Helper()
-	a := w.engine.Void(w.t.Context(), n, by, "still needed")
+	a := w.engine.Void(w.t.Context(), n, op.No{By: by, Reason: "still needed"})
 	if a.Outcome != job.InFlight || !a.NoFurtherAttempt {
 		w.t.Errorf("got %+v, want a no that is too late, but recorded", a)
 	}
@@ -100,8 +100,8 @@ func TestOwnVoidRecordsNoLateNo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := newWorld(t), order(web3())
 		reject := w.announce(d)
-		w.engine.Void(t.Context(), d.Nonce, bin.ByBin, "expired")
-		w.engine.Void(engine.AsOwnVoid(t.Context()), d.Nonce, "terraform", "its guest is gone")
+		w.engine.Void(t.Context(), d.Nonce, op.No{By: bin.ByBin, Reason: "expired"})
+		w.engine.Void(t.Context(), d.Nonce, op.No{By: "terraform", Reason: "its guest is gone", Own: true})
 		reject()
 
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
@@ -126,7 +126,7 @@ func TestKeylessOpRecordsNoLateNo(t *testing.T) {
 		n := w.engine.RunSignedJob(t.Context(), job.Submission{Intent: u.doc.Intent(), SubmittedBy: "ci"}).Nonce
 		synctest.Wait()
 
-		a := w.engine.Void(t.Context(), n, "bob", "still needed")
+		a := w.engine.Void(t.Context(), n, op.No{By: "bob", Reason: "still needed"})
 		if noes := w.types(op.LateNoStream(n)); !a.State.IsAnnounced() || a.NoFurtherAttempt || len(noes) > 0 {
 			t.Errorf("got %+v and %v, want an announced op without a late no", a, noes)
 		}
@@ -188,7 +188,7 @@ func TestVoidReadsTheOpAgainAfterItsLateNo(t *testing.T) {
 			}
 		})
 
-		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, "bob", "still needed"), job.Voided)
+		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, op.No{By: "bob", Reason: "still needed"}), job.Voided)
 		w.wantVoidedByBob(d.Nonce)
 	})
 }
@@ -199,7 +199,7 @@ func TestUnrecordedLateNoPromisesNothing(t *testing.T) {
 		defer w.announce(d)()
 		w.hideLateNoes()
 
-		a := w.engine.Void(t.Context(), d.Nonce, "bob", "still needed")
+		a := w.engine.Void(t.Context(), d.Nonce, op.No{By: "bob", Reason: "still needed"})
 		if a.Outcome != job.Unavailable || a.NoFurtherAttempt || strings.Contains(a.Detail, string(d.Nonce)) {
 			t.Errorf("got %+v, want an undecided answer without the whole nonce", a)
 		}
@@ -246,9 +246,9 @@ func TestVoidOpRecordsTheNoOfEachOtherCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := newWorld(t), order(web3())
 		for _, by := range []string{"terraform", "terraform", "bob", "bob", bin.ByBin} {
-			w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, by, "no"), job.Voided)
+			w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, op.No{By: by, Reason: "no"}), job.Voided)
 		}
-		w.engine.Void(engine.AsOwnVoid(t.Context()), d.Nonce, "carol", "its guest was kept")
+		w.engine.Void(t.Context(), d.Nonce, op.No{By: "carol", Reason: "its guest was kept", Own: true})
 
 		noes, err := journal.LoadLateNoes(t.Context(), w.store, d.Nonce)
 		if err != nil || len(noes) != 1 || noes[0].By != "bob" {
@@ -267,6 +267,6 @@ func TestLateNoInAMovedLedgerPromisesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, "bob", "still needed"), job.Unavailable)
+		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, op.No{By: "bob", Reason: "still needed"}), job.Unavailable)
 	})
 }

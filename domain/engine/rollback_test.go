@@ -503,7 +503,7 @@ func TestMarkIsNotReplacedWithoutComparison(t *testing.T) {
 		newest := f.now()
 		flaky := &seenFails{fakeWitness: f, err: errors.New("stale file handle")}
 		w.over(t, old, func(c *engine.Config) { c.RollbackDetection.HighWater = flaky })
-		w.engine.Void(context.Background(), nonce("some other"), "alice", "changed my mind")
+		w.engine.Void(context.Background(), nonce("some other"), op.No{By: "alice", Reason: "changed my mind"})
 		pass(time.Minute)
 		synctest.Wait() // the service waits for its next try
 		flaky.fail(nil)

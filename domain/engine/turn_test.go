@@ -66,7 +66,7 @@ func TestVoidedOpLeavesQueueAndFreesItsTarget(t *testing.T) {
 		w := newWorld(t, makingTokens(ready))
 		d := queueBehindOthers(w)
 
-		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, "alice", "needed"), job.Voided)
+		w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, op.No{By: "alice", Reason: "needed"}), job.Voided)
 		pass(time.Second)
 		if why := w.engine.Protects(d.Target); why != "" {
 			t.Errorf("the target is still busy: %s", why)
@@ -130,7 +130,7 @@ func TestQueuedOpWithSlowAnnouncementLooksAgainUnlessDeclined(t *testing.T) {
 			close(ready)
 			pass(10 * time.Second)
 			if declined {
-				w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, "alice", "needed"), job.InFlight)
+				w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, op.No{By: "alice", Reason: "needed"}), job.InFlight)
 			}
 			pass(time.Minute)
 

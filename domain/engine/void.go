@@ -16,7 +16,7 @@ import (
 // submitted. At the leader, a caller's void also ends an attempt that isn't announced yet. If the attempt is
 // announced, or the op is spent without success, a caller's void is recorded as an [op.LateNo]. For any other op
 // that is in flight or has ended, Void changes nothing and returns its status. It may be repeated.
-func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+func (e *Engine) Void(ctx context.Context, n op.Nonce, no op.No) job.Answer {
 	begun := e.beginJob()
 	if !begun {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the service is stopping; the writ may still run"}
@@ -25,7 +25,7 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
 
-	a := e.recordVoid(ctx, n, by, reason)
+	a := e.recordVoid(ctx, n, no)
 	if a.Outcome != job.Voided && a.State != op.StateFailed && !a.NoFurtherAttempt {
 		return a
 	}
@@ -36,7 +36,7 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 	return a
 }
 
-func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, no op.No) job.Answer {
 	hasLateNo := false
 	for {
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
@@ -51,9 +51,9 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 			}
 		}
 
-		if needsLateNo(&o, by) && IsCallersNo(ctx, by) && !hasLateNo {
-			no := op.LateNo{Header: e.voidHeader(o), By: by, Reason: reason}
-			if err := journal.RecordLateNo(ctx, e.cfg.Store, e.cfg.Clock, no); err != nil {
+		if needsLateNo(&o, no.By) && IsCallersNo(no) && !hasLateNo {
+			late := op.LateNo{Header: e.voidHeader(o), By: no.By, Reason: no.Reason}
+			if err := journal.RecordLateNo(ctx, e.cfg.Store, e.cfg.Clock, late); err != nil {
 				return uncertainVoid(&o, err)
 			}
 
@@ -62,7 +62,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 			continue
 		}
 
-		events, left := e.voidEvents(o, by, reason)
+		events, left := e.voidEvents(o, no.By, no.Reason)
 		if len(events) == 0 {
 			return answerWithoutVoid(&o, hasLateNo)
 		}
@@ -74,7 +74,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, by, reason string) 
 
 		switch done := journal.AppendRecord(ctx, e.cfg.Store, n.Stream(), recs...); done.Outcome {
 		case journal.AppendOK:
-			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", journal.FitName(by))
+			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", journal.FitName(no.By))
 			a := job.AnswerFor(&after)
 			e.recovery.noteFence(&after)
 			e.noteVoided(n)

@@ -30,7 +30,7 @@ func TestVoid(t *testing.T) {
 			w.runToEnd(sub)
 		}, job.Voided, "OpStarted OpLaunching OpFailed OpVoided"},
 		"voided before": {func(w *world, sub job.Submission) {
-			w.engine.Void(ctx, order(web3()).Nonce, "bob", "first")
+			w.engine.Void(ctx, order(web3()).Nonce, op.No{By: "bob", Reason: "first"})
 		}, job.Voided, "OpVoided"},
 		"applied": {succeed, job.Succeeded, "OpStarted OpLaunching OpTaskRunning OpSucceeded"},
 		"in flight": {func(w *world, sub job.Submission) {
@@ -45,7 +45,7 @@ func TestVoid(t *testing.T) {
 				d := order(web3())
 				tt.before(w, signed(t, d))
 				launched := w.host.LaunchCount()
-				w.wantOutcome(w.engine.Void(ctx, d.Nonce, "alice", "ticket closed"), tt.want)
+				w.wantOutcome(w.engine.Void(ctx, d.Nonce, op.No{By: "alice", Reason: "ticket closed"}), tt.want)
 				w.wantTypes(d.Nonce, strings.Fields(tt.events)...)
 				if tt.want != job.Voided {
 					return
@@ -68,7 +68,9 @@ func TestVoidRacesWithSubmission(t *testing.T) {
 			var wg sync.WaitGroup
 			var ran, voided job.Answer
 			wg.Go(func() { ran = w.runToEnd(signed(t, d)) })
-			wg.Go(func() { voided = w.engine.Void(context.Background(), d.Nonce, "alice", "changed my mind") })
+			wg.Go(func() {
+				voided = w.engine.Void(context.Background(), d.Nonce, op.No{By: "alice", Reason: "changed my mind"})
+			})
 			wg.Wait()
 			effects := w.host.Effects[d.Nonce]
 			switch voided.Outcome { //nolint:exhaustive // voided or not
@@ -98,12 +100,12 @@ func TestVoidOfUnknownOutcomeIsUnavailable(t *testing.T) {
 			failed = true
 			return storetest.DoneButFailed
 		}
-		got := w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed")
+		got := w.engine.Void(context.Background(), d.Nonce, op.No{By: "alice", Reason: "ticket closed"})
 		w.wantOutcome(got, job.Unavailable)
 		if strings.Contains(got.Detail, string(d.Nonce)) {
 			t.Error("the answer shows the whole nonce")
 		}
-		w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed"), job.Voided)
+		w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, op.No{By: "alice", Reason: "ticket closed"}), job.Voided)
 		w.wantTypes(d.Nonce, op.TypeVoided)
 	})
 }

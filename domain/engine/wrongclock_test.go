@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A clockSite is a service whose clock and whose host's clock can be set.
@@ -54,10 +55,10 @@ func TestLaunchingResumesAfterFastClockIsCorrected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newClockSite(t)
 		s.own.set(2 * time.Hour)
-		s.engine.Void(t.Context(), nonce("first"), "alice", "recorded before the host is asked")
+		s.engine.Void(t.Context(), nonce("first"), op.No{By: "alice", Reason: "recorded before the host is asked"})
 		pass(5 * time.Second)
 		s.wantHalt("while the clock is ahead", true)
-		s.engine.Void(t.Context(), nonce("second"), "alice", "recorded during the halt")
+		s.engine.Void(t.Context(), nonce("second"), op.No{By: "alice", Reason: "recorded during the halt"})
 
 		s.own.set(0)
 		pass(2 * time.Minute)

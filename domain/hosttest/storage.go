@@ -92,7 +92,11 @@ func (volumeDeleter) Request(host.Attempt, op.Observed) (op.Request, string, err
 	return op.Request{Method: "DELETE", Path: "/content"}, "writ@pve!launch", nil
 }
 
-func (v volumeDeleter) Launch(context.Context, host.Attempt, *op.Launching) (string, error) {
+func (v volumeDeleter) Launch(_ context.Context, _ host.Attempt, l *op.Launching) (string, error) {
+	if v.Launcher != nil {
+		return v.Launcher(v.Host, l)
+	}
+
 	const upid = "UPID:pve1:00000001:00000001:386D4380:imgdel:105@local-lvm:writ@pve!launch:"
 	v.Do(func(h *Host) { h.Tasks[upid] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"} })
 	return upid, nil

@@ -106,8 +106,10 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 	}
 	keeps := map[string]func(*world, request.Request){
 		"withdrawn": func(w *world, r request.Request) { w.withdrawToKeep(r.Nonce) },
-		"voided":    func(w *world, r request.Request) { w.engine.Void(w.t.Context(), r.Nonce, "desk", "we need it") },
-		"started":   func(w *world, _ request.Request) { w.startAndStop() },
+		"voided": func(w *world, r request.Request) {
+			w.engine.Void(w.t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
+		},
+		"started": func(w *world, _ request.Request) { w.startAndStop() },
 	}
 	for order, o := range orders {
 		for how, keep := range keeps {
@@ -540,12 +542,12 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			play(t, func(w *world, r request.Request) job.Answer {
-				return w.desk.Void(w.t.Context(), r.Nonce, "desk", "we need it")
+				return w.desk.Void(w.t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 			})
 		})
 		t.Run(name+", and an approval ends the request first", func(t *testing.T) {
 			play(t, func(w *world, r request.Request) job.Answer {
-				a := w.engine.Void(w.t.Context(), r.Nonce, "desk", "we need it")
+				a := w.engine.Void(w.t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 				_, _ = w.desk.Approve(w.t.Context(), desk, r.Nonce, sign(w.t, r, signer("alice"))) // it comes too late
 				return a
 			})

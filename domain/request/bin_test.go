@@ -1072,7 +1072,7 @@ func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 		if o := w.op(lost.Nonce); !o.FenceStands() {
 			t.Fatalf("the lost op is %s without a fence", o.State)
 		}
-		if a := w.engine.Void(t.Context(), lost.Nonce, "desk", "not any more"); a.Outcome != job.Voided {
+		if a := w.engine.Void(t.Context(), lost.Nonce, op.No{By: "desk", Reason: "not any more"}); a.Outcome != job.Voided {
 			t.Fatalf("void: got %+v", a)
 		}
 		w.setUndo("2d")

@@ -76,7 +76,7 @@ func (d *Desk) declineOrder(ctx context.Context, by Caller, n op.Nonce, reason s
 		return Request{}, err
 	}
 
-	if a := d.voidOne(ctx, n, by.Name, reason); a.Outcome != job.Voided {
+	if a := d.voidOne(ctx, n, by.no(reason)); a.Outcome != job.Voided {
 		return Request{}, refusalOfVoid(a, fmt.Sprintf("%s %s has begun", s.Class, n.Short()))
 	}
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -26,7 +25,8 @@ type sweep struct {
 	reason string
 	waits  bool // the guest waits, so its keep bars every order that isn't under way
 
-	stopped map[op.Nonce]bool // the orders that could still run, and now can't
+	stopped map[op.Nonce]bool  // the orders that could still run, and now can't
+	running map[op.Nonce]error // why the order of a waiting volume wasn't stopped at once: see awaitAttempts
 
 	declined Request // one of the orders, if there were any
 	failed   error   // the first
@@ -91,7 +91,7 @@ func (s *sweep) markSpent(ctx context.Context) (marked bool) {
 			continue
 		}
 
-		a := s.desk.voidForCaller(ctx, n, s.by.Name, s.reason)
+		a := s.desk.voidForCaller(ctx, n, s.by.no(s.reason))
 		if a.Outcome != job.Voided && a.Outcome != job.Failed {
 			continue
 		}
@@ -145,7 +145,7 @@ func (s *sweep) countEnded(requests []op.Nonce) {
 // finishDeclined ends the wait of the declined order's volume, if it has one, and returns that order.
 func (s *sweep) finishDeclined(ctx context.Context, epoch uint64) Request {
 	r := s.declined
-	if r.Wait == nil || r.Status == nil || keeper.IsRecordOnly(ctx) {
+	if r.Wait == nil || r.Status == nil || s.by.RecordOnly {
 		return r
 	}
 
@@ -176,14 +176,28 @@ func (d *Desk) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([
 }
 
 func (s *sweep) declineEach(ctx context.Context, nonces []op.Nonce) {
+	// The host is asked about waiting volumes later: the guest's other orders come first.
+	by := s.by
+	by.RecordOnly = true
+
 	for _, n := range nonces {
-		if err := s.decline(ctx, n); !isCorrupt(err) { // such an order can't run
+		if err := s.decline(ctx, by, n); !isCorrupt(err) { // such an order can't run
 			s.failed = cmp.Or(s.failed, err)
 		}
 	}
 }
 
-func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
+// awaitAttempts repeats the declines that came too late for a waiting volume, and now waits for their attempts, as Withdraw does.
+func (s *sweep) awaitAttempts(ctx context.Context) {
+	for n, tooLate := range s.running {
+		_ = s.decline(ctx, s.by, n) // unless this stops the order, the first answer stands
+		if !s.stopped[n] {
+			s.failed = tooLate
+		}
+	}
+}
+
+func (s *sweep) decline(ctx context.Context, by Caller, n op.Nonce) error {
 	order, err := s.desk.Status(ctx, Caller{ReadsAll: true}, n)
 	if err != nil {
 		return err
@@ -195,9 +209,11 @@ func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 		return nil
 	}
 
-	// If a volume waits for this order, the host is asked about it later: the guest's other orders come first.
-	declined, err := s.desk.withdrawOne(keeper.RecordOnly(ctx), s.by, n, s.reason)
+	declined, err := s.desk.withdrawOne(ctx, by, n, s.reason)
 	switch {
+	case isTooLate(err) && order.Guest != "" && by.RecordOnly && !s.by.RecordOnly:
+		s.running[n] = err
+		return nil
 	case isForbidden(err) && s.desk.hasExpiredSinceFailure(ctx, n):
 		return nil
 	case err != nil:

@@ -27,7 +27,7 @@ import (
 type Engine interface {
 	keeper.Engine
 	job.Adviser
-	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
+	Void(ctx context.Context, n op.Nonce, no op.No) job.Answer
 	// Blocker returns the op with an unknown outcome that holds a target; empty if there is none.
 	Blocker(t op.Target) op.Nonce
 	// Unresolved lists the ops whose outcome recovery has not found yet.

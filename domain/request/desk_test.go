@@ -117,7 +117,7 @@ func TestVoidNonceWithdrawsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		r := w.request()
-		w.engine.Void(t.Context(), r.Nonce, "carol", "found it")
+		w.engine.Void(t.Context(), r.Nonce, op.No{By: "carol", Reason: "found it"})
 		_, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
 		var no *request.RefusedError
 		if !errors.As(err, &no) || !strings.Contains(no.Why, "found it") {

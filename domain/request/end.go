@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -169,7 +168,7 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 			return o, nil, err
 		}
 		// Afterwards the op is on record: void, or begun meanwhile.
-		if err := d.void(engine.AsOwnVoid(ctx), n, no.by, no.why); err != nil {
+		if err := d.void(ctx, n, op.No{By: no.by, Reason: no.why, Own: true}); err != nil {
 			return o, nil, err
 		}
 	}
@@ -182,7 +181,7 @@ func (d *Desk) whyRuledOut(ctx context.Context, h History) (*obsolete, error) {
 	}
 	why, unrecorded := d.whyShutdownFailed(ctx, h)
 	// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
-	if why.Exists() && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why.String()) == nil) {
+	if why.Exists() && (!unrecorded || d.void(ctx, h.Order.After, op.No{By: bin.ByStop, Reason: why.String()}) == nil) {
 		return &obsolete{bin.ByStop, why.String()}, nil
 	}
 	if no, err := d.whyObsolete(ctx, h); no != nil || err != nil {
@@ -304,7 +303,7 @@ const enoughHadSigned = "enough people had signed"
 // voidRefused voids the nonce of an approved request that the gate has refused for good.
 func (d *Desk) voidRefused(ctx context.Context, n op.Nonce, approved string, a job.Answer) error {
 	why := fmt.Sprintf("%s, but the gate refuses it (%s): %s", approved, a.Reason, a.Detail)
-	return d.void(ctx, n, byGate, why)
+	return d.void(ctx, n, op.No{By: byGate, Reason: why})
 }
 
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be
@@ -359,10 +358,10 @@ const (
 )
 
 // void makes sure that an op never runs, unless it is on record already.
-func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
+func (d *Desk) void(ctx context.Context, n op.Nonce, no op.No) error {
 	began := d.cfg.Clock.Now()
 	for pause := voidPause; ; pause *= 2 {
-		a := d.cfg.Engine.Void(ctx, n, by, reason)
+		a := d.cfg.Engine.Void(ctx, n, no)
 		switch {
 		case a.Outcome == job.Corrupt:
 			return refusal.Damaged(a.Detail)
@@ -375,11 +374,11 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 }
 
 // voidUnlessSpent is void for a no that is recorded elsewhere, such as in a keep. A spent op needs no second record of it.
-func (d *Desk) voidUnlessSpent(ctx context.Context, n op.Nonce, by, reason string) error {
+func (d *Desk) voidUnlessSpent(ctx context.Context, n op.Nonce, no op.No) error {
 	if d.isSpent(ctx, n) {
 		return d.confirmOpen(ctx)
 	}
-	return d.void(ctx, n, by, reason)
+	return d.void(ctx, n, no)
 }
 
 // isSpent reports whether the record proves that an op can't run again.

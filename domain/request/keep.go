@@ -13,10 +13,10 @@ import (
 // Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its Wait
 // is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
 // since. If the guest doesn't wait, Keep declines the orders that could take its data, and returns one of them.
-//
-// With a context from [keeper.RecordOnly], Keep, Withdraw and Void don't wait until the guest has lost its marks.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
-	s := &sweep{desk: d, by: by, vmid: guest.VMID, reason: cmp.Or(reason, NoReason), stopped: make(map[op.Nonce]bool)}
+	s := &sweep{desk: d, by: by, vmid: guest.VMID, reason: cmp.Or(reason, NoReason)}
+	s.stopped, s.running = make(map[op.Nonce]bool), make(map[op.Nonce]error)
+
 	r, err := d.keep(ctx, s, guest)
 	r.StoppedOrders = len(s.stopped)
 	return r, undecidedKeep(err)
@@ -59,6 +59,7 @@ func (d *Desk) keep(ctx context.Context, s *sweep, guest op.Guest) (Request, err
 
 	s.waits = g.State.Active()
 	s.run(ctx) // first, as an op would make the keep wait
+	s.awaitAttempts(ctx)
 
 	open := s.openRequests()
 	kept, err := d.keepWaiting(ctx, epoch, s.by, guest, g, s.reason)
@@ -131,7 +132,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 	if err := d.confirmOpen(ctx); err != nil {
 		return "", err
 	}
-	g, err := d.keeper.Keep(ctx, epoch, g, by.Name, reason)
+	g, err := d.keeper.Keep(ctx, epoch, g, by.no(reason))
 	if err != nil {
 		return "", err
 	}

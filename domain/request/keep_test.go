@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -77,7 +78,7 @@ func TestNoOrderReplacesOneThatIsBeingKept(t *testing.T) {
 				r, spec := w.recycle(), destroy(105)
 				spec.AtOnce = true
 				now := w.approveAs("alice", w.make(agent, spec))
-				w.engine.Void(t.Context(), r.Nonce, "desk", "we need it")
+				w.engine.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 				meanwhile(w)
 				w.approveAs("bob", now)
 				w.passHours(3)
@@ -99,7 +100,7 @@ func TestVoidOfAReplacedRequest(t *testing.T) {
 				first := w.recycle()
 				w.recycle()
 				w.passHours(c.hours)
-				if got := w.desk.Void(t.Context(), first.Nonce, "desk", "we need it"); got.Outcome != c.want {
+				if got := w.desk.Void(t.Context(), first.Nonce, op.No{By: "desk", Reason: "we need it"}); got.Outcome != c.want {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}
 				w.wantState(c.state, "")
@@ -175,7 +176,8 @@ func TestVoidOnAStandbyBarsOrdersAndSaysThatTheKeepIsMissing(t *testing.T) {
 		w.allowAtOnce()
 		file := w.signFile(destroy(105).Intent, 0)
 		r := w.requestIn(aDay)
-		if got := w.start("node-c", time.Hour).desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != job.Unavailable {
+		standby := w.start("node-c", time.Hour).desk
+		if got := standby.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"}); got.Outcome != job.Unavailable {
 			t.Errorf("got %s: %s", got.Outcome, got.Detail)
 		}
 		if got := w.run(file); !strings.Contains(got.Detail, "which keeps it") {
@@ -245,7 +247,7 @@ func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
 			return err == nil
 		},
 		"voided": func(w *world, n op.Nonce) bool {
-			return w.desk.Void(w.t.Context(), n, "desk", "we need it").Outcome == job.Voided
+			return w.desk.Void(w.t.Context(), n, op.No{By: "desk", Reason: "we need it"}).Outcome == job.Voided
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -378,4 +380,32 @@ func TestKeepDescribesGuestThatEntersBinMeanwhile(t *testing.T) {
 			t.Errorf("got request %s, %v, want %s", got.Nonce, err, next.Nonce)
 		}
 	})
+}
+
+func TestKeepAwaitsAttemptOnWaitingVolumeUnlessRecordOnly(t *testing.T) {
+	for _, recordOnly := range []bool{false, true} {
+		inBinWorld(t, func(t *testing.T, w *world) {
+			w.allowAtOnce()
+			spec := deleteVolume(spareDisk)
+			spec.In = aDay
+			w.approveBoth(w.make(agent, spec))
+
+			by := desk
+			by.RecordOnly = recordOnly
+			answer := make(chan error, 1)
+			w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
+				go func() {
+					_, err := w.desk.Keep(t.Context(), by, guest105, "we need it")
+					answer <- err
+				}()
+				_ = clocktest.Clock{}.Wait(t.Context(), 2*time.Second)
+				return "", host.Definite(errors.New("storage is locked"))
+			}
+			w.passHours(27)
+
+			if err := <-answer; (err != nil) != recordOnly {
+				t.Errorf("record only: %t: got %v", recordOnly, err)
+			}
+		})
+	}
 }

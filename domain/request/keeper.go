@@ -105,11 +105,11 @@ func (o guestOrder) Submit(ctx context.Context) (job.Answer, error) {
 	return o.desk.runOp(ctx, o.history)
 }
 
-func (o guestOrder) Void(ctx context.Context, epoch uint64, by, reason string) error {
-	if err := o.desk.withdrawShutdown(ctx, epoch, o.history, by, reason); err != nil {
+func (o guestOrder) Void(ctx context.Context, epoch uint64, no op.No) error {
+	if err := o.desk.withdrawShutdown(ctx, epoch, o.history, no); err != nil {
 		return err
 	}
-	return o.desk.voidUnlessSpent(ctx, o.history.Made.Nonce, by, reason)
+	return o.desk.voidUnlessSpent(ctx, o.history.Made.Nonce, no)
 }
 
 // CarryKeep must succeed before a guest's identity changes, so that a keep goes on covering the guest. change returns the

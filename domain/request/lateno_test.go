@@ -37,7 +37,7 @@ var waysToSayNo = map[string]func(*world, op.Nonce) (string, bool){
 		return fmt.Sprint(err), errors.As(err, new(*request.UnavailableError))
 	},
 	"void": func(w *world, n op.Nonce) (string, bool) {
-		a := w.desk.Void(w.t.Context(), n, objector.Name, "still needed")
+		a := w.desk.Void(w.t.Context(), n, op.No{By: objector.Name, Reason: "still needed"})
 		return a.Detail + a.Achieved, a.Outcome == job.Unavailable
 	},
 }
@@ -70,7 +70,7 @@ func TestNoSparesTheCallsAfterARepeatThatSucceeded(t *testing.T) {
 		w.repeats = []op.Nonce{w.approveBoth(w.request()).Nonce, later.Nonce}
 		clocktest.Pass(time.Minute)
 
-		a := w.desk.Void(t.Context(), n, objector.Name, "still needed")
+		a := w.desk.Void(t.Context(), n, op.No{By: objector.Name, Reason: "still needed"})
 		if state := w.op(later.Nonce).State; a.Outcome != job.Succeeded || state != op.Absent {
 			t.Errorf("got %+v, and the later call is %s", a, state)
 		}
@@ -103,7 +103,7 @@ func TestLateNoKeepsAHalfDestroyedGuest(t *testing.T) {
 		w.destroyFails(op.EffectPartial, true)
 		w.passHours(54)
 
-		w.engine.Void(t.Context(), r.Nonce, objector.Name, "still needed")
+		w.engine.Void(t.Context(), r.Nonce, op.No{By: objector.Name, Reason: "still needed"})
 		w.restart()
 		w.passHours(3)
 

@@ -35,7 +35,7 @@ func (d *Desk) EndIfOutdated(ctx context.Context, n op.Nonce) error {
 	}
 
 	// An approval may come meanwhile. Its op finds the same change, so it doesn't matter which of the two is first.
-	_, err = d.voidWhileOpen(ctx, epoch, h, ByChange, whyOutdated)
+	_, err = d.voidWhileOpen(ctx, epoch, h, op.No{By: ByChange, Reason: whyOutdated})
 	return err
 }
 

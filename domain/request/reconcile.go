@@ -165,7 +165,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	case !now.Before(h.Order.ExpiresAt) && (!own || !h.inBin()):
 		err = d.expire(ctx, epoch, h)
 	case !own && awaitsFirstApproval && timedOut:
-		err = d.void(ctx, n, bin.ByBin, notApproved)
+		err = d.void(ctx, n, op.No{By: bin.ByBin, Reason: notApproved})
 	}
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (d *Desk) expire(ctx context.Context, epoch uint64, h History) error {
 		return err
 	}
 	if submitted {
-		if err := d.void(ctx, h.Made.Nonce, byExpiry, "its request has expired"); err != nil {
+		if err := d.void(ctx, h.Made.Nonce, op.No{By: byExpiry, Reason: "its request has expired"}); err != nil {
 			return err
 		}
 		_, _, err := d.endIfDue(ctx, epoch, h.Made.Nonce)

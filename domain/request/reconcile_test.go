@@ -24,7 +24,7 @@ func TestRequestEndsWithItsOp(t *testing.T) {
 		want request.State
 	}{
 		"voided": {func(t *testing.T, w *world, r request.Request) {
-			w.engine.Void(t.Context(), r.Nonce, "carol", "found it")
+			w.engine.Void(t.Context(), r.Nonce, op.No{By: "carol", Reason: "found it"})
 		}, request.StateWithdrawn},
 		"run": {func(t *testing.T, w *world, r request.Request) {
 			var sigs []signedop.GivenSignature

@@ -17,8 +17,8 @@ import (
 // repeats that are on record. The gateway sends later ones to people.
 
 // voidRepeats voids the repeats of an order that is void or has a late no. It returns the answer for one that it couldn't stop, or nil.
-func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, by, reason string) (unstopped *job.Answer) {
-	if !engine.IsCallersNo(ctx, by) {
+func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, no op.No) (unstopped *job.Answer) {
+	if !engine.IsCallersNo(no) {
 		return nil
 	}
 
@@ -29,7 +29,7 @@ func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, by, reason string) (
 	}
 
 	for _, repeat := range repeats {
-		a := d.voidOne(ctx, repeat, by, reason)
+		a := d.voidOne(ctx, repeat, no)
 		if a.Outcome == job.Succeeded { // the client's later calls don't repeat the failed one
 			return cmp.Or(unstopped, &a)
 		}
@@ -109,8 +109,8 @@ func (d *Desk) callOf(ctx context.Context, n op.Nonce) (*client.Order, error) {
 }
 
 // declineRepeats finishes the decline of an order. People must not read that their no came in time if a repeat has begun.
-func (d *Desk) declineRepeats(ctx context.Context, n op.Nonce, by, reason string) error {
-	if a := d.voidRepeats(ctx, n, by, reason); a != nil {
+func (d *Desk) declineRepeats(ctx context.Context, n op.Nonce, no op.No) error {
+	if a := d.voidRepeats(ctx, n, no); a != nil {
 		progress := "is running"
 		if a.State.Final() {
 			progress = "has run"
@@ -126,7 +126,7 @@ func (d *Desk) declineRepeats(ctx context.Context, n op.Nonce, by, reason string
 
 // declineQueuedRepeats finishes a decline that came too late. A repeat with other options doesn't join the running order: it waits for
 // the target, and would run next.
-func (d *Desk) declineQueuedRepeats(ctx context.Context, n op.Nonce, by, reason string) error {
+func (d *Desk) declineQueuedRepeats(ctx context.Context, n op.Nonce, no op.No) error {
 	o, err := d.loadOp(ctx, n)
 	if err != nil {
 		return unavailable("writ can't check for repeats of it: %v", journal.Redact(n, err))
@@ -134,7 +134,7 @@ func (d *Desk) declineQueuedRepeats(ctx context.Context, n op.Nonce, by, reason 
 	if o.State == op.StateSucceeded { // later calls are new orders
 		return nil
 	}
-	return d.declineRepeats(ctx, n, by, reason)
+	return d.declineRepeats(ctx, n, no)
 }
 
 // laterDestroy returns the op, of any caller, that has destroyed an order's guest since its attempt failed; empty if none is known.

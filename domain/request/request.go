@@ -59,6 +59,17 @@ type Caller struct {
 	Agent bool
 	// Tool means that the caller is a program behind the gateway, not a person in the host's page.
 	Tool bool
+
+	// These only affect Keep and Withdraw.
+
+	// InNameOnly means that the service itself cancels the caller's order: see op.No.Own.
+	InNameOnly bool
+	// RecordOnly means that the caller doesn't wait for the host: see op.No.RecordOnly.
+	RecordOnly bool
+}
+
+func (c Caller) no(reason string) op.No {
+	return op.No{By: c.Name, Reason: reason, Own: c.InNameOnly, RecordOnly: c.RecordOnly}
 }
 
 // owns reports whether a request is the caller's own, or was made in its name.

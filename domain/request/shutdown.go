@@ -208,7 +208,7 @@ func (d *Desk) holdShutdown(ctx context.Context, stop History, o *op.Op, next Hi
 
 func (d *Desk) cancelShutdown(ctx context.Context, stop History, why string) error {
 	defer d.recheckAll() // the next request ends with its shutdown
-	return d.void(ctx, stop.Made.Nonce, bin.ByStop, why)
+	return d.void(ctx, stop.Made.Nonce, op.No{By: bin.ByStop, Reason: why})
 }
 
 // forecast returns why a request wouldn't run even if its guest were off; empty if nothing proves that. Hours can pass between the
@@ -290,12 +290,12 @@ func (d *Desk) awaitsShutdown(ctx context.Context, h History) (bool, error) {
 
 // withdrawShutdown voids the shutdown that belongs to a request, unless it has begun. This comes first: without it, the other op
 // can't run either, even if the service crashes in between.
-func (d *Desk) withdrawShutdown(ctx context.Context, epoch uint64, h History, by, reason string) error {
+func (d *Desk) withdrawShutdown(ctx context.Context, epoch uint64, h History, no op.No) error {
 	stop := h.Order.After
 	if stop == "" || h.State != StateOpen {
 		return nil
 	}
-	if err := d.voidUnlessSpent(ctx, stop, by, reason); err != nil {
+	if err := d.voidUnlessSpent(ctx, stop, no); err != nil {
 		return err
 	}
 	// If the service crashed between recording both, there is no such request.

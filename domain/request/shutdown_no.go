@@ -17,8 +17,8 @@ import (
 // sentence; empty if there is none. After an error, that order may still run.
 //
 // Callers that may decline the shutdown need no further right: before its launch, their no would have ended that order, too.
-func (d *Desk) voidOrderAfter(ctx context.Context, stop op.Nonce, by, reason string) (fate string, _ error) {
-	if !engine.IsCallersNo(ctx, by) {
+func (d *Desk) voidOrderAfter(ctx context.Context, stop op.Nonce, no op.No) (fate string, _ error) {
+	if !engine.IsCallersNo(no) {
 		return "", nil
 	}
 
@@ -31,7 +31,7 @@ func (d *Desk) voidOrderAfter(ctx context.Context, stop op.Nonce, by, reason str
 	}
 
 	order := fmt.Sprintf("%s %s that needs this shutdown", class, next.Short())
-	switch a := d.voidWithRepeats(ctx, next, by, reason); {
+	switch a := d.voidWithRepeats(ctx, next, no); {
 	case a.Outcome == job.Voided:
 		return "The " + order + " is declined", nil
 	case a.Outcome == job.Unavailable:

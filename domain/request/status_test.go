@@ -305,7 +305,7 @@ func TestFailedFileSaysHowToRetryUntilItIsDeclined(t *testing.T) {
 			t.Errorf("after the failure: got %+v", s)
 		}
 
-		w.engine.Void(t.Context(), n, "desk", "we need it")
+		w.engine.Void(t.Context(), n, op.No{By: "desk", Reason: "we need it"})
 		if s := w.status(n); s.ToRetry != "" {
 			t.Errorf("after the void: got %q", s.ToRetry)
 		}

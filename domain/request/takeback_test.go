@@ -62,7 +62,7 @@ func takeBacks() []takeBack {
 		{"withdraw", withdraws(desk)},
 		{"decline", withdraws(request.Caller{Name: "bob", ReadsAll: true, Approves: true})},
 		{"void", func(w *world, n op.Nonce) bool {
-			return w.desk.Void(w.t.Context(), n, "desk", "we need it").Outcome == job.Voided
+			return w.desk.Void(w.t.Context(), n, op.No{By: "desk", Reason: "we need it"}).Outcome == job.Voided
 		}},
 		{"keep", func(w *world, _ op.Nonce) bool {
 			_, err := w.desk.Keep(w.t.Context(), desk, guest105, "we need it")

@@ -54,7 +54,7 @@ func TestGuestGoesOnWaitingAfterAnUpgrade(t *testing.T) {
 func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
 	for name, keep := range map[string]func(*world, op.Nonce){
 		"withdrawn": (*world).withdrawToKeep,
-		"voided":    func(w *world, n op.Nonce) { w.desk.Void(w.t.Context(), n, "desk", "we need it") },
+		"voided":    func(w *world, n op.Nonce) { w.desk.Void(w.t.Context(), n, op.No{By: "desk", Reason: "we need it"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(_ *testing.T, w *world) {

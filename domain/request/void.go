@@ -13,13 +13,13 @@ import (
 // Void is the engine's Void. If the nonce belongs to a request, it also voids that request's shutdown, and keeps a guest that waits.
 // It voids a tool's repeats of the order, too. If that comes too late, the answer is about the repeat.
 // The void of a shutdown also voids the order that needs it.
-func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
-	a := d.voidWithRepeats(ctx, n, by, reason)
+func (d *Desk) Void(ctx context.Context, n op.Nonce, no op.No) job.Answer {
+	a := d.voidWithRepeats(ctx, n, no)
 	if a.Outcome == job.Unavailable || a.Outcome == job.Corrupt {
 		return a
 	}
 
-	fate, err := d.voidOrderAfter(ctx, n, by, reason)
+	fate, err := d.voidOrderAfter(ctx, n, no)
 	if err != nil {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: err.Error(), Lasting: refusal.IsLasting(err)}
 	}
@@ -28,25 +28,25 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 }
 
 // voidWithRepeats is Void without the order that needs a shutdown.
-func (d *Desk) voidWithRepeats(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
-	a := d.voidOne(ctx, n, by, reason)
+func (d *Desk) voidWithRepeats(ctx context.Context, n op.Nonce, no op.No) job.Answer {
+	a := d.voidOne(ctx, n, no)
 	if a.Outcome != job.Voided && a.Outcome != job.Failed && !a.NoFurtherAttempt {
 		return a
 	}
 
-	if unstopped := d.voidRepeats(ctx, n, by, reason); unstopped != nil {
+	if unstopped := d.voidRepeats(ctx, n, no); unstopped != nil {
 		return *unstopped
 	}
 	return a
 }
 
 // voidOne is Void without the order's repeats.
-func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+func (d *Desk) voidOne(ctx context.Context, n op.Nonce, no op.No) job.Answer {
 	unlock, err := d.lockNonce(ctx, n)
 	if err != nil {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error()}
 	}
-	a := d.voidForCaller(ctx, n, by, reason)
+	a := d.voidForCaller(ctx, n, no)
 	unlock()
 	if a.Outcome != job.Voided && a.Outcome != job.Failed && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
 		return a
@@ -61,7 +61,7 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 	}
 
 	if a.Outcome == job.Voided && h.Order.After != "" && !d.isSpent(ctx, h.Order.After) {
-		if stop := d.voidForCaller(ctx, h.Order.After, by, reason); stop.Outcome == job.Unavailable {
+		if stop := d.voidForCaller(ctx, h.Order.After, no); stop.Outcome == job.Unavailable {
 			stop.Nonce = n
 			stop.State = a.State
 			stop.Detail = "it can't run, but its guest's shutdown still can: " + stop.Detail
@@ -72,12 +72,12 @@ func (d *Desk) voidOne(ctx context.Context, n op.Nonce, by, reason string) job.A
 	if h.State == "" || !h.hasWait() {
 		return a
 	}
-	if err := d.keepAfterVoid(ctx, h, by, reason); err != nil {
+	if err := d.keepAfterVoid(ctx, h, no); err != nil {
 		return answerWithoutKeep(n, a, d.correctRefusal(ctx, n, err))
 	}
 
 	if a.Outcome != job.Voided {
-		return d.cfg.Engine.Void(ctx, n, by, reason) // the keep has succeeded, so the attempt has failed
+		return d.cfg.Engine.Void(ctx, n, no) // the keep has succeeded, so the attempt has failed
 	}
 	return a
 }
@@ -98,9 +98,9 @@ func answerWithoutKeep(n op.Nonce, a job.Answer, err error) job.Answer {
 
 // voidForCaller is the engine's Void. Only the leader can end a claimed attempt, so a standby doesn't call that too late: it may be
 // about to take over, and would then run the op.
-func (d *Desk) voidForCaller(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+func (d *Desk) voidForCaller(ctx context.Context, n op.Nonce, no op.No) job.Answer {
 	_, standby := d.leaderEpoch()
-	a := d.cfg.Engine.Void(ctx, n, by, reason)
+	a := d.cfg.Engine.Void(ctx, n, no)
 	if standby != nil && a.State == op.StateStarted {
 		a.Outcome, a.Detail, a.Lasting = job.Unavailable, standby.Error(), refusal.IsLasting(standby)
 	}
@@ -108,7 +108,7 @@ func (d *Desk) voidForCaller(ctx context.Context, n op.Nonce, by, reason string)
 }
 
 // keepAfterVoid keeps the guest of a request whose nonce a caller has voided.
-func (d *Desk) keepAfterVoid(ctx context.Context, h History, by, reason string) error {
+func (d *Desk) keepAfterVoid(ctx context.Context, h History, no op.No) error {
 	g, err := d.initAndLoadGuest(ctx, h)
 	if err != nil {
 		return err
@@ -128,6 +128,7 @@ func (d *Desk) keepAfterVoid(ctx context.Context, h History, by, reason string) 
 		return d.confirmKept(ctx, h)
 	}
 
-	_, err = d.withdrawOne(ctx, Caller{Name: by, Voids: true}, h.Made.Nonce, cmp.Or(reason, NoReason))
+	by := Caller{Name: no.By, Voids: true, InNameOnly: no.Own, RecordOnly: no.RecordOnly}
+	_, err = d.withdrawOne(ctx, by, h.Made.Nonce, cmp.Or(no.Reason, NoReason))
 	return err
 }

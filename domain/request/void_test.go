@@ -37,10 +37,10 @@ func TestVoidOnlySucceedsWithAKeepWhicheverReadFails(t *testing.T) {
 			r := w.recycle()
 			failed := w.failRead(n)
 
-			got := w.desk.Void(t.Context(), r.Nonce, "desk", "we need it")
+			got := w.desk.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 			more = failed()
 			if more && got.Outcome == job.Unavailable {
-				got = w.desk.Void(t.Context(), r.Nonce, "desk", "we need it")
+				got = w.desk.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 			}
 
 			if wrong := w.falseSuccess(r.Nonce); got.Outcome != job.Voided || wrong != "" {
@@ -63,13 +63,13 @@ func TestVoidOnlySucceedsOnceTheShutdownIsVoid(t *testing.T) {
 			}
 		})
 
-		got := w.desk.Void(t.Context(), r.Nonce, "desk", "we need it")
+		got := w.desk.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 		if got.Outcome != job.Unavailable || got.Nonce != r.Nonce || got.State != op.StateVoided {
 			t.Errorf("while the shutdown is unreadable: got %+v", got)
 		}
 
 		w.store.Change(func(f *storetest.Faulty) { f.OnRead = nil })
-		got = w.desk.Void(t.Context(), r.Nonce, "desk", "we need it")
+		got = w.desk.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 		if shutdown := w.op(r.After).State; got.Outcome != job.Voided || shutdown != op.StateVoided {
 			t.Errorf("got %+v, and the shutdown is %q", got, shutdown)
 		}
@@ -81,7 +81,7 @@ func TestVoidComesTooLateForADestroyedGuest(t *testing.T) {
 		r := w.recycle()
 		w.passHours(51)
 
-		got := w.desk.Void(t.Context(), r.Nonce, "desk", "we need it")
+		got := w.desk.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"})
 		if got.Outcome == job.Voided || got.State != op.StateSucceeded {
 			t.Errorf("got %+v, want the op that has succeeded", got)
 		}
@@ -98,7 +98,7 @@ func TestVoidSucceedsIfTheAttemptInFlightEndsWithoutEffect(t *testing.T) {
 		w.host.Do(func(h *hosttest.Host) {
 			fail := h.Launcher
 			h.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
-				go func() { answer <- w.desk.Void(t.Context(), r.Nonce, "desk", "we need it") }()
+				go func() { answer <- w.desk.Void(t.Context(), r.Nonce, op.No{By: "desk", Reason: "we need it"}) }()
 				_ = clocktest.Clock{}.Wait(t.Context(), time.Millisecond) // the void arrives before the failure
 				return fail(h, l)
 			}

@@ -25,7 +25,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 		return r, err
 	}
 
-	switch fate, undecided := d.voidOrderAfter(ctx, n, by.Name, reason); {
+	switch fate, undecided := d.voidOrderAfter(ctx, n, by.no(reason)); {
 	case undecided != nil:
 		return Request{}, undecided
 	case err != nil && fate != "":
@@ -38,13 +38,13 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 func (d *Desk) withdrawWithRepeats(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
 	r, err := d.withdrawOne(ctx, by, n, reason)
 	if isTooLate(err) || errors.Is(err, errExpired) {
-		return r, cmp.Or(d.declineQueuedRepeats(ctx, n, by.Name, reason), err)
+		return r, cmp.Or(d.declineQueuedRepeats(ctx, n, by.no(reason)), err)
 	}
 	if err != nil || r.Wait != nil { // a keep bars the repeats
 		return r, err
 	}
 
-	if err := d.declineRepeats(ctx, n, by.Name, reason); err != nil {
+	if err := d.declineRepeats(ctx, n, by.no(reason)); err != nil {
 		return Request{}, err
 	}
 	return r, nil
@@ -78,7 +78,7 @@ func (d *Desk) withdrawOne(ctx context.Context, by Caller, n op.Nonce, reason st
 		return d.showKept(ctx, h)
 	}
 
-	h, err = d.voidWhileOpen(ctx, epoch, h, by.Name, reason)
+	h, err = d.voidWhileOpen(ctx, epoch, h, by.no(reason))
 	if err != nil {
 		d.markDirty(n)
 		return Request{}, err
@@ -112,13 +112,13 @@ func (d *Desk) checkDecline(ctx context.Context, by Caller, h History) error {
 }
 
 // voidWhileOpen voids an open request and its shutdown, and returns the request with its end.
-func (d *Desk) voidWhileOpen(ctx context.Context, epoch uint64, h History, by, reason string) (History, error) {
+func (d *Desk) voidWhileOpen(ctx context.Context, epoch uint64, h History, no op.No) (History, error) {
 	// An announced attempt can't be voided. If it has failed without effect by the end, the request is still open.
 	for h.State == StateOpen {
-		if err := d.withdrawShutdown(ctx, epoch, h, by, reason); err != nil {
+		if err := d.withdrawShutdown(ctx, epoch, h, no); err != nil {
 			return h, err
 		}
-		if err := d.void(ctx, h.Made.Nonce, by, reason); err != nil {
+		if err := d.void(ctx, h.Made.Nonce, no); err != nil {
 			return h, err
 		}
 
@@ -140,7 +140,7 @@ func (d *Desk) withdrawEnded(ctx context.Context, epoch uint64, by Caller, h His
 
 	// The request's state doesn't show this: a request counts as withdrawn if a standing order has taken it over.
 	if !o.State.CanBeStopped() {
-		if a := d.voidForCaller(ctx, o.Nonce, by.Name, reason); a.Outcome != job.Voided {
+		if a := d.voidForCaller(ctx, o.Nonce, by.no(reason)); a.Outcome != job.Voided {
 			return Request{}, refusalOfVoid(a, fmt.Sprintf("%s %s has begun", h.Order.Class, o.Nonce.Short()))
 		}
 	}

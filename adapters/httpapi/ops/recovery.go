@@ -338,7 +338,7 @@ func identity(seen op.Observed) string {
 type RecoveryEngine interface {
 	job.Adviser
 	Resolve(ctx context.Context, raw []byte, caller string) job.Answer
-	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
+	Void(ctx context.Context, n op.Nonce, no op.No) job.Answer
 	Unresolved() []job.Answer
 	Waiting() map[op.Nonce]string
 	Ready() <-chan struct{}

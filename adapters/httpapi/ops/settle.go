@@ -120,7 +120,9 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	ans := a.RecoveryEngine.Void(in.Apply(ctx), n, route.CallerFrom(ctx).KeeperName(), in.Body.Reason)
+
+	no := op.No{By: route.CallerFrom(ctx).KeeperName(), Reason: in.Body.Reason, RecordOnly: in.RecordOnly()}
+	ans := a.RecoveryEngine.Void(ctx, n, no)
 	if ans.Outcome != job.Voided {
 		return nil, tooLate(n, ans)
 	}

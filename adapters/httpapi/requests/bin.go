@@ -194,7 +194,10 @@ type keepInput struct {
 
 func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, error) {
 	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		r, err := a.desk.Keep(in.Apply(ctx), keeper(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
+		by := keeper(ctx)
+		by.RecordOnly = in.RecordOnly()
+
+		r, err := a.desk.Keep(ctx, by, op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
 		if errors.Is(err, request.ErrNotFound) {
 			err = route.NewProblem(
 				http.StatusNotFound, route.NotFound,

@@ -288,7 +288,9 @@ func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestO
 		return nil, p
 	}
 	return a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		return a.desk.Withdraw(in.Apply(ctx), keeper(ctx), n, in.Body.Reason)
+		by := keeper(ctx)
+		by.RecordOnly = in.RecordOnly()
+		return a.desk.Withdraw(ctx, by, n, in.Body.Reason)
 	})
 }
 

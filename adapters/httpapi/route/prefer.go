@@ -1,12 +1,9 @@
 package route
 
 import (
-	"context"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
-
-	"github.com/writ-pve/writ/domain/bin/keeper"
 )
 
 // RespondAsync is the value of the header Prefer (RFC 7240) that asks for the answer as soon as a cancellation is on record.
@@ -29,13 +26,13 @@ func (p *Preference) Resolve(ctx huma.Context) []error {
 	return nil
 }
 
-// Apply returns the context for the cancellation. It ignores unknown preferences, as the RFC demands.
-func (p Preference) Apply(ctx context.Context) context.Context {
+// RecordOnly reports whether the caller has asked for [RespondAsync]. It ignores unknown preferences, as the RFC demands.
+func (p Preference) RecordOnly() bool {
 	for preference := range strings.SplitSeq(p.Prefer, ",") {
 		name, _, _ := strings.Cut(preference, ";")
 		if strings.EqualFold(strings.TrimSpace(name), RespondAsync) {
-			return keeper.RecordOnly(ctx)
+			return true
 		}
 	}
-	return ctx
+	return false
 }

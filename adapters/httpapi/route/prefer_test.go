@@ -10,14 +10,13 @@ import (
 	"github.com/danielgtaylor/huma/v2/humatest"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
-	"github.com/writ-pve/writ/domain/bin/keeper"
 )
 
 func TestPreferReadsEveryLine(t *testing.T) {
 	_, api := humatest.New(t)
 	var recordOnly bool
-	huma.Post(api, "/keep", func(ctx context.Context, in *struct{ route.Preference }) (*struct{}, error) {
-		recordOnly = keeper.IsRecordOnly(in.Apply(ctx))
+	huma.Post(api, "/keep", func(_ context.Context, in *struct{ route.Preference }) (*struct{}, error) {
+		recordOnly = in.RecordOnly()
 		return &struct{}{}, nil
 	})
 
@@ -38,7 +37,7 @@ func TestPreferFindsRespondAsyncAmongOtherPreferences(t *testing.T) {
 		"return=minimal":                  false,
 		"handling=lenient; respond-async": false,
 	} {
-		if got := keeper.IsRecordOnly(route.Preference{Prefer: header}.Apply(t.Context())); got != want {
+		if got := (route.Preference{Prefer: header}).RecordOnly(); got != want {
 			t.Errorf("%q: got %t", header, got)
 		}
 	}

@@ -249,7 +249,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 
 	switch e := e.(type) {
 	case *bin.Kept:
-		g, err = a.recordKeep(ctx, a.epoch, g, e)
+		g, err = a.recordKeep(ctx, a.epoch, g, e, op.No{By: e.By, Reason: e.Reason})
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.Began:
 		if err = a.recordFirstList(a.withLook(ctx), e); err == nil {

@@ -14,11 +14,11 @@ import (
 	"github.com/writ-pve/writ/domain/refusal"
 )
 
-// Keep keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now. See also
-// [RecordOnly].
-func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason string) (bin.Guest, error) {
+// Keep keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now. With
+// RecordOnly, it leaves the marks to Reconcile.
+func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, no op.No) (bin.Guest, error) {
 	for {
-		e := &bin.Kept{By: by, Cause: bin.KeptByPerson, Reason: reason}
+		e := &bin.Kept{By: no.By, Cause: bin.KeptByPerson, Reason: no.Reason}
 		unwatched := g.State == bin.StateKept || !g.NeedsCare(k.cfg.Clock.Now())
 		switch {
 		case g.State == bin.StateGone:
@@ -36,7 +36,7 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 			e.Identity = bin.IdentityOf(seen)
 		}
 
-		_, err := k.recordKeep(ctx, epoch, g, e)
+		_, err := k.recordKeep(ctx, epoch, g, e, no)
 		if err == nil {
 			break
 		}
@@ -57,7 +57,7 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 
 	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
-	if IsRecordOnly(ctx) {
+	if no.RecordOnly {
 		k.handOver(g)
 		return g, nil
 	}
@@ -83,9 +83,9 @@ func TooLate(g bin.Guest) error {
 }
 
 // timeoutForAttempt returns how long a keep waits for the end of an attempt. If that fails later, Reconcile still keeps the guest.
-func timeoutForAttempt(ctx context.Context) time.Duration {
-	if IsRecordOnly(ctx) {
-		return 100 * time.Millisecond // the caller has other guests to keep
+func timeoutForAttempt(no op.No) time.Duration {
+	if no.RecordOnly {
+		return 100 * time.Millisecond // enough to read an end that is on record
 	}
 	return 5 * time.Second
 }
@@ -94,7 +94,7 @@ func timeoutForAttempt(ctx context.Context) time.Duration {
 //
 // The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
 // service dies in between, the next leader finds the void, and appends the keep.
-func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
+func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept, no op.No) (bin.Guest, error) {
 	// The keep can fail because the ledger is unreachable, or because of an attempt in flight that turns out to have no effect.
 	// Even then, no further attempt may follow.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
@@ -105,7 +105,7 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 
 	request, err := k.cfg.Desk.Request(ctx, g.Request)
 	if err == nil {
-		err = request.Void(ctx, epoch, e.By, e.Reason)
+		err = request.Void(ctx, epoch, no)
 	}
 	if err != nil {
 		return g, err
@@ -118,7 +118,7 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():
-		brief, cancel := context.WithTimeout(ctx, timeoutForAttempt(ctx))
+		brief, cancel := context.WithTimeout(ctx, timeoutForAttempt(no))
 		defer cancel()
 		if a := k.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed || a.Outcome == job.Voided {
 			return g, bin.ErrOutdated

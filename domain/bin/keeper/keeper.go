@@ -107,7 +107,7 @@ type Request interface {
 	// Submit hands the writ to the engine.
 	Submit(ctx context.Context) (job.Answer, error)
 	// Void makes sure that neither the op nor the guest's shutdown runs, unless it is on record already.
-	Void(ctx context.Context, epoch uint64, by, reason string) error
+	Void(ctx context.Context, epoch uint64, no op.No) error
 }
 
 // A StandingRequest is a Request that a standing order has approved.

@@ -9,16 +9,6 @@ import (
 // A keep only needs the ledger, but removing the guest's marks needs the host. This file separates the two, so that one guest's calls to the
 // host never delay another guest's keep. Nothing here must survive a crash: the state leaving is on record, and a new leader finds it.
 
-type recordOnlyKey struct{}
-
-// RecordOnly returns a context under which a keep returns as soon as it is on record. Reconcile then removes the guest's marks.
-func RecordOnly(ctx context.Context) context.Context {
-	return context.WithValue(ctx, recordOnlyKey{}, true)
-}
-
-// IsRecordOnly reports whether a context comes from [RecordOnly].
-func IsRecordOnly(ctx context.Context) bool { return ctx.Value(recordOnlyKey{}) != nil }
-
 // maxLeaving is how many kept guests Reconcile works on at a time. Each takes about 40 calls, mostly one after the other.
 const maxLeaving = 8
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -214,7 +213,7 @@ func (d *Desk) withdrawIfTaking(ctx context.Context, by Caller, c op.Call, n op.
 			continue
 		}
 		reason := fmt.Sprintf("%s %s after this was requested, and has %s", g.Name(), event, dataAtRisk(c))
-		if _, err := d.cfg.Requests.Withdraw(engine.AsOwnVoid(ctx), request.Caller{Name: by.Client}, n, reason); err != nil {
+		if _, err := d.cfg.Requests.Withdraw(ctx, request.Caller{Name: by.Client, InNameOnly: true}, n, reason); err != nil {
 			return convertRequestError(err)
 		}
 		return refused("%s: if you still want this, do the same again, and people are asked again", reason)

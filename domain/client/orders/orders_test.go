@@ -205,7 +205,7 @@ func (w *world) Get(_ context.Context, _ request.Caller, n op.Nonce) (request.Re
 	return request.Request{Nonce: n, State: request.StateOpen}, nil
 }
 
-func (w *world) Withdraw(ctx context.Context, by request.Caller, n op.Nonce, _ string) (request.Request, error) {
+func (w *world) Withdraw(_ context.Context, by request.Caller, n op.Nonce, _ string) (request.Request, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.follows {
@@ -215,7 +215,7 @@ func (w *world) Withdraw(ctx context.Context, by request.Caller, n op.Nonce, _ s
 		return request.Request{}, request.ErrNotFound
 	}
 	w.withdrawn = append(w.withdrawn, n)
-	w.saidNo = w.saidNo || engine.IsCallersNo(ctx, by.Name)
+	w.saidNo = w.saidNo || engine.IsCallersNo(op.No{By: by.Name, Own: by.InNameOnly})
 	return request.Request{}, nil
 }
 

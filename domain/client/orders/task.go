@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
@@ -228,7 +227,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 		}
 
 		const reason = "its guest is gone, and the next one gets the number"
-		_, err = d.cfg.Requests.Withdraw(engine.AsOwnVoid(ctx), request.Caller{Name: clientName}, o.Nonce, reason)
+		_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName, InNameOnly: true}, o.Nonce, reason)
 		var begun *request.RefusedError
 		if err != nil && !errors.As(err, &begun) && !errors.Is(err, request.ErrNotFound) {
 			return convertRequestError(err)

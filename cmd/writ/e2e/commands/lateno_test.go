@@ -60,7 +60,7 @@ func failCleanly(w *servicetest.World, vmid int) op.Nonce {
 }
 
 func voidAs(w *servicetest.World, name string, n op.Nonce) {
-	w.Service.Desk.Void(w.T.Context(), n, name, name+" needs it")
+	w.Service.Desk.Void(w.T.Context(), n, op.No{By: name, Reason: name + " needs it"})
 }
 
 func exceptionTexts(w *servicetest.World, kind period.Kind) (texts []string) {

@@ -421,7 +421,7 @@ func TestNoCallLiftsAFence(t *testing.T) {
 		carl.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
 		w.Until("the void of its op", func() bool {
 			nonces, _ := status.New(w.Service.View("status")).OnGuest(t.Context(), 300, time.Time{})
-			return len(nonces) > 0 && w.Service.Desk.Void(t.Context(), nonces[0], "alice", "needed").Outcome == job.Voided
+			return len(nonces) > 0 && w.Service.Desk.Void(t.Context(), nonces[0], op.No{By: "alice", Reason: "needed"}).Outcome == job.Voided
 		})
 		for _, person := range []page{alice, carl} {
 			person.wantRefused("PUT", guest+"/config", "delete=protection", "try again")

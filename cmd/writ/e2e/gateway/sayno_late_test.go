@@ -145,7 +145,7 @@ func TestNoEndsTheRepeatThatIsBeingChecked(t *testing.T) {
 
 			if no == "decline" {
 				sitetest.NoError(t, decline(w, first))
-			} else if a := w.Service.Desk.Void(t.Context(), first, "bob", "still needed"); a.Outcome != job.Voided {
+			} else if a := w.Service.Desk.Void(t.Context(), first, op.No{By: "bob", Reason: "still needed"}); a.Outcome != job.Voided {
 				t.Errorf("got %+v", a)
 			}
 
@@ -245,7 +245,7 @@ func TestLateNoEndsTheRepeatThatWaitsBehindTheAttempt(t *testing.T) {
 				case "keep":
 					wantTooLate(t, keep911(w, bob), true)
 				case "void":
-					if a := w.Service.Desk.Void(t.Context(), first, "bob", "still needed"); !a.NoFurtherAttempt {
+					if a := w.Service.Desk.Void(t.Context(), first, op.No{By: "bob", Reason: "still needed"}); !a.NoFurtherAttempt {
 						t.Errorf("got %+v", a)
 					}
 				}

@@ -228,7 +228,7 @@ func TestDetachNeverLiftsFence(t *testing.T) {
 			s.removeWorker()
 			o := s.loseDestroy()
 			if void {
-				s.service.Engine.Void(s.tb.Context(), o.Nonce, "(gate)", "a test")
+				s.service.Engine.Void(s.tb.Context(), o.Nonce, op.No{By: "(gate)", Reason: "a test"})
 			}
 			s.pass(10 * time.Second)
 			sent, err := s.detach(s.tb.Context(), op.QEMU, "scsi1", func() {})

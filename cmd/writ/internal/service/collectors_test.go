@@ -31,8 +31,8 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 			t.Fatal(err)
 		}
 		const unseen = op.Nonce("00112233445566778899aabbccddeeff")
-		s.Engine.Void(t.Context(), r.Nonce, "bob", "wrong guest")
-		s.Engine.Void(t.Context(), unseen, "bob", "lost file")
+		s.Engine.Void(t.Context(), r.Nonce, op.No{By: "bob", Reason: "wrong guest"})
+		s.Engine.Void(t.Context(), unseen, op.No{By: "bob", Reason: "lost file"})
 		first := func(stream string) *notice.Event {
 			for rec, err := range s.Store.ReadStream(t.Context(), eventstore.StreamID(stream), 0) {
 				e, failed := s.feed().EventOf(t.Context(), rec)

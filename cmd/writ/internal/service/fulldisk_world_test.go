@@ -75,7 +75,7 @@ func wantViewsEqualRebuild(w *servicetest.World) {
 }
 
 func voidUnknownOp(w *servicetest.World) {
-	if a := w.Service.Engine.Void(w.T.Context(), servicetest.NewNonce(), "bob", "lost"); a.State != op.StateVoided {
+	if a := w.Service.Engine.Void(w.T.Context(), servicetest.NewNonce(), op.No{By: "bob", Reason: "lost"}); a.State != op.StateVoided {
 		w.T.Fatalf("void: got %+v", a)
 	}
 	clocktest.Pass(time.Millisecond)

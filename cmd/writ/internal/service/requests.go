@@ -88,8 +88,8 @@ type keepingEngine struct {
 	inFlight *recoveryqueue.Queue
 }
 
-func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
-	return e.desk.Void(ctx, n, by, reason)
+func (e keepingEngine) Void(ctx context.Context, n op.Nonce, no op.No) job.Answer {
+	return e.desk.Void(ctx, n, no)
 }
 
 // openCalls lists the gateway's calls that are being prepared.
