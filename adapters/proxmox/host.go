@@ -106,12 +106,12 @@ func (h *Host) SetProtection(ctx context.Context, seen op.Observed, on bool) err
 func (h *Host) Mode() access.TokenMode { return h.service.Mode() }
 
 // observe reads a target as the class's executor does.
-func (h *Host) observe(ctx context.Context, in op.Intent) (op.Observed, error) {
+func (h *Host) observe(ctx context.Context, in op.Intent, skip host.Skip) (op.Observed, error) {
 	x := h.Executors()[in.Class]
 	if x == nil {
 		return op.Observed{}, fmt.Errorf("%w: class %s is not carried out here", host.ErrNoExecutor, in.Class)
 	}
-	return x.Observe(ctx, host.Attempt{Intent: in})
+	return x.Observe(ctx, host.Attempt{Intent: in, Skip: skip})
 }
 
 // SetupObstacles returns the obstacles that come from how this service is set up. They only inform people: the op fails without

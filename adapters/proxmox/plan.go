@@ -22,6 +22,11 @@ import (
 // The plan lists as unknown what couldn't be read, and which privilege is missing. An error means that the target
 // itself couldn't be read.
 func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
+	return h.PlanSkipping(ctx, in, host.Skip{})
+}
+
+// PlanSkipping is Plan without some reads.
+func (h *Host) PlanSkipping(ctx context.Context, in op.Intent, skip host.Skip) (op.Plan, error) {
 	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
 	if in.Target.Guest != nil && in.Target.Node == "" {
 		found, ok, err := h.FindGuest(ctx, in.Target.Guest.VMID)
@@ -41,7 +46,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 		return op.Plan{}, fmt.Errorf("plan: %w", err)
 	}
 
-	seen, err := h.observe(ctx, in)
+	seen, err := h.observe(ctx, in, skip)
 	unsettled, half := errors.AsType[*inventory.UnsettledError](err)
 	if half {
 		seen, err = h.withArchive(ctx, in, unsettled.Seen)
@@ -66,7 +71,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	}
 
 	p.Target.Node, p.Name = seen.Node, seen.Name
-	l := &planner{host: h.Cluster, in: in, seen: seen, plan: &p}
+	l := &planner{host: h.Cluster, in: in, skip: skip, seen: seen, plan: &p}
 	if half {
 		l.unsettled = unsettled.Err
 	}
@@ -108,7 +113,7 @@ const (
 )
 
 // ReadAhead adds the cluster's lists that the plan of a destroy needs to the context's look, side by side.
-func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
+func (h *Host) ReadAhead(ctx context.Context, in op.Intent, skip host.Skip) {
 	if in.About().Takes != class.TakesGuest {
 		return
 	}
@@ -119,19 +124,19 @@ func (h *Host) ReadAhead(ctx context.Context, in op.Intent) {
 		}
 	})
 	paths := []string{"/cluster/replication", "/cluster/backup", "/storage"}
-	if !host.IsRoutine(ctx) {
+	if !skip.Routine {
 		paths = append(paths, "/access/acl")
 	}
 	for _, path := range paths {
 		readers.Go(func() { _, _ = h.Get(ctx, h.ActiveFront(ctx), path) }) // the read that needs the answer reports an error
 	}
-	h.readGuestAhead(ctx, in.Target, readers.Wait)
+	h.readGuestAhead(ctx, in.Target, skip, readers.Wait)
 	readers.Wait()
 }
 
 // readGuestAhead runs the slow reads of a removal in parallel, if the look has already read the guest. It ignores errors, because
 // the later read that needs the answer reports them.
-func (h *Host) readGuestAhead(ctx context.Context, t op.Target, awaitLists func()) {
+func (h *Host) readGuestAhead(ctx context.Context, t op.Target, skip host.Skip, awaitLists func()) {
 	if t.Guest == nil || !api.HasRead(ctx, h.At(t.Node), api.GuestPath(t.Node, *t.Guest)+"/config") {
 		return
 	}
@@ -148,7 +153,7 @@ func (h *Host) readGuestAhead(ctx context.Context, t op.Target, awaitLists func(
 	var readers sync.WaitGroup
 	readers.Go(func() { h.ListDisksAhead(ctx, seen) })
 	readers.Go(func() { _, _, _ = h.OwnVolumes(ctx, *t.Guest, config) })
-	if host.IsRoutine(ctx) { // so the guest is about to enter the recycle bin
+	if skip.Routine { // so the guest is about to enter the recycle bin
 		readers.Go(func() { _, _ = h.NodeTime(ctx, seen.Node) })
 		readers.Go(func() { _, _, _ = h.StartedOn(ctx, seen.Node, seen.VMID, time.Time{}) })
 	} else if storages, err := h.Storages(ctx); err == nil {
@@ -171,7 +176,7 @@ var noTargetGap = op.PlanGap{
 func planDigest(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) (string, error) {
 	in := a.Intent
 	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
-	x := &planner{host: h, in: in, seen: seen, plan: &p}
+	x := &planner{host: h, in: in, skip: a.Skip, seen: seen, plan: &p}
 	x.readLosses(ctx)
 	d, err := p.Digest()
 	if err != nil {
@@ -221,6 +226,7 @@ func withListedFirmwareSizes(p op.Plan, seen op.Observed) op.Plan {
 type planner struct {
 	host *inventory.Cluster
 	in   op.Intent
+	skip host.Skip
 	seen op.Observed
 	plan *op.Plan
 
@@ -262,7 +268,7 @@ func (x *planner) readLosses(ctx context.Context) {
 	switch x.in.About().Takes {
 	case class.TakesGuest:
 		x.loseGuest(ctx)
-		if !host.IsRoutine(ctx) {
+		if !x.skip.Routine {
 			x.memberships(ctx, x.addLoss, x.unreadLoss)
 		}
 		if x.purges() {
@@ -331,7 +337,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 	}
 	x.findSharers(ctx)
 
-	if host.IsRoutine(ctx) {
+	if x.skip.Routine {
 		x.addGap(op.GapBackups+"and permissions of the guest, and its pool", "skipped on purpose under a standing order; writ plan shows them", false)
 		return
 	}
@@ -341,7 +347,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 
 // noteSuccessors warns of the guests whose SDN addresses a destroy may delete.
 func (x *planner) noteSuccessors(ctx context.Context) {
-	successors, err := x.host.SameSDNAddress(ctx, x.seen)
+	successors, err := x.host.SameSDNAddress(ctx, x.seen, x.skip)
 	if err != nil {
 		x.unread("other guests with its MAC addresses", err)
 	}
@@ -370,7 +376,7 @@ func (x *planner) findSharers(ctx context.Context) {
 		return
 	}
 	uses, skipped, err := m.Users(ctx, inventory.VolumeQuery{
-		Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, SkipUnreadable: true,
+		Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, SkipUnreadable: true, Unread: x.skip.Guests,
 	})
 	if err != nil {
 		x.unread("other guests that refer to its disks", err)

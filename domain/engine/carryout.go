@@ -223,9 +223,6 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 		return job.HostObserved{NoExecutor: true}
 	}
 
-	if c.Routine {
-		ctx = host.AsRoutine(ctx)
-	}
 	seen, err := x.Observe(host.ShareSurveys(ctx, c.Since), c.Attempt)
 
 	var req op.Request

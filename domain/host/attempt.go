@@ -39,6 +39,8 @@ type Attempt struct {
 	// Survey is what was observed of the target and everything around it. With a survey, Observe only takes a
 	// last look at the target itself.
 	Survey *op.Observed
+	// Skip names the reads that Observe leaves out.
+	Skip Skip
 	// Caller sends a host-call. Without it, Observe doesn't read the old values.
 	Caller Caller
 	// Delegate, if set, sends the announced request.

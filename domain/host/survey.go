@@ -25,27 +25,12 @@ func SharedSince(ctx context.Context, start time.Time) time.Time {
 	return start
 }
 
-type skippedKey struct{}
-
-// SkipGuests returns a context under which surveys don't read some of the other guests. No op that takes data may rest on such a
-// survey. With nil, they read all guests again.
-func SkipGuests(ctx context.Context, skipped func(op.Guest) bool) context.Context {
-	return context.WithValue(ctx, skippedKey{}, skipped)
+// Skip names the reads that a survey or a plan leaves out. The zero value leaves out none.
+type Skip struct {
+	// Routine is for a tool's routine work under a standing order. The deletion of a snapshot then reads no other guest, unless the
+	// snapshot has another guest's volume. The plan of a removal lacks what only informs approvers.
+	Routine bool
+	// Guests selects the other guests that a removal's survey doesn't read; nil for none. No op that takes data may rest on such a
+	// survey.
+	Guests func(op.Guest) bool
 }
-
-// IsSkipped reports whether a survey may leave a guest out.
-func IsSkipped(ctx context.Context, g op.Guest) bool {
-	skipped, _ := ctx.Value(skippedKey{}).(func(op.Guest) bool)
-	return skipped != nil && skipped(g)
-}
-
-type routineKey struct{}
-
-// AsRoutine returns a context for the reads of a tool's routine work under a standing order. The deletion of a snapshot then reads
-// no other guest, unless the snapshot has another guest's volume. The plan of a removal lacks what only informs approvers.
-func AsRoutine(ctx context.Context) context.Context {
-	return context.WithValue(ctx, routineKey{}, true)
-}
-
-// IsRoutine reports whether a context comes from [AsRoutine].
-func IsRoutine(ctx context.Context) bool { return ctx.Value(routineKey{}) != nil }

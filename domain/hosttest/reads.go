@@ -144,10 +144,10 @@ func (*Host) ActiveStorages(context.Context) ([]string, error) { return nil, nil
 func (*Host) IsStorageActive(context.Context, string, string) (bool, error) { return true, nil }
 
 // ReadAhead implements request.Host. Reads take no time here.
-func (*Host) ReadAhead(context.Context, op.Intent) {}
+func (*Host) ReadAhead(context.Context, op.Intent, host.Skip) {}
 
-// Plan implements request.Host.
-func (h *Host) Plan(_ context.Context, in op.Intent) (op.Plan, error) {
+// PlanSkipping implements request.Host.
+func (h *Host) PlanSkipping(_ context.Context, in op.Intent, _ host.Skip) (op.Plan, error) {
 	if f := h.OnNextPlan; f != nil {
 		h.OnNextPlan = nil
 		f()

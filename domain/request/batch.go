@@ -22,20 +22,21 @@ func (d *Desk) advisory(ctx context.Context) context.Context {
 	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-maxAdvisoryAge))
 }
 
-// skipWaiting returns a context for the look at a guest that enters the recycle bin. It leaves out the guests that wait there, of which
-// a CI system has thousands. Entering takes no data, and the destroy's own survey reads every guest.
-func (d *Desk) skipWaiting(ctx context.Context) context.Context {
+// waitingGuests selects the guests that the look at a guest which enters the recycle bin leaves out: those that wait there, of which a
+// CI system has thousands. Entering takes no data, and the destroy's own survey reads every guest.
+func (d *Desk) waitingGuests(ctx context.Context) func(op.Guest) bool {
 	if d.cfg.InBin == nil {
-		return ctx
+		return nil
 	}
 	all, err := d.cfg.InBin(ctx)
 	if err != nil {
-		return ctx // so the survey reads them all
+		return nil // so the survey reads them all
 	}
-	return host.SkipGuests(ctx, func(other op.Guest) bool {
+
+	return func(other op.Guest) bool {
 		g := all[other.VMID]
 		return g != nil && (g.State == bin.StateWaiting || g.State == bin.StateDue) && *g.Order.Target.Guest == other
-	})
+	}
 }
 
 // lookFor returns the look that the steps of a removal share until its guest is in the recycle bin; nil for other requests. It is

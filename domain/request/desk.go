@@ -41,8 +41,8 @@ type Host interface {
 	TargetReader
 	keeper.Host
 	// ReadAhead begins a request's look with several reads at once.
-	ReadAhead(ctx context.Context, in op.Intent)
-	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
+	ReadAhead(ctx context.Context, in op.Intent, skip host.Skip)
+	PlanSkipping(ctx context.Context, in op.Intent, skip host.Skip) (op.Plan, error)
 	// SetupObstacles returns the obstacles that come from how the service is set up, such as missing rights.
 	SetupObstacles(ctx context.Context, in op.Intent) op.Obstacles
 }

@@ -88,6 +88,7 @@ type drafter struct {
 	intent op.Intent // a copy of the spec's, which gets the target's present node
 
 	// gather sets these, in this order.
+	skip       host.Skip
 	facts      op.Facts
 	terms      gate.RoleTerms
 	seen       op.Observed
@@ -97,6 +98,7 @@ type drafter struct {
 }
 
 func (dr *drafter) gather(ctx context.Context) (err error) {
+	dr.skip.Routine = dr.spec.Cover != nil
 	if err := dr.locateTarget(ctx); err != nil {
 		return err
 	}
@@ -105,7 +107,7 @@ func (dr *drafter) gather(ctx context.Context) (err error) {
 	}
 
 	if dr.terms.Undo > 0 {
-		ctx = dr.desk.skipWaiting(ctx)
+		dr.skip.Guests = dr.desk.waitingGuests(ctx)
 	}
 	if err := dr.readTarget(ctx); err != nil {
 		return refusedOrUnavailable(err)
@@ -126,7 +128,7 @@ func (dr *drafter) gather(ctx context.Context) (err error) {
 // locateTarget finds the target's node, and reads the facts by which the policy decides.
 func (dr *drafter) locateTarget(ctx context.Context) (err error) {
 	h := dr.desk.cfg.Host
-	h.ReadAhead(dr.spec.planning(ctx), dr.intent)
+	h.ReadAhead(ctx, dr.intent, dr.skip)
 
 	if target := &dr.intent.Target; target.Guest != nil {
 		if target.Node, err = findNode(ctx, h, *target.Guest, target.Node); err != nil {
@@ -165,7 +167,7 @@ func (dr *drafter) chooseRole() error {
 
 func (dr *drafter) readTarget(ctx context.Context) (err error) {
 	cfg := &dr.desk.cfg
-	if dr.seen, err = ReadTarget(ctx, cfg.Host, dr.intent); err != nil {
+	if dr.seen, err = ReadTargetSkipping(ctx, cfg.Host, dr.intent, dr.skip); err != nil {
 		return err
 	}
 	dr.intent.Target.Node = dr.seen.Node
@@ -212,7 +214,7 @@ func (dr *drafter) binTerms() bin.Terms {
 }
 
 func (dr *drafter) makePlan(ctx context.Context) error {
-	plan, err := dr.desk.readPlan(ctx, dr.spec, dr.intent, dr.wait)
+	plan, err := dr.desk.readPlan(ctx, dr.intent, dr.skip, dr.wait)
 	if err != nil {
 		return refusedOrUnavailable(err)
 	}

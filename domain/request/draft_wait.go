@@ -123,7 +123,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 	var why op.Obstacles
 	if !marked {
 		in := keeper.MarkIntent(op.Target{Node: seen.Node, Guest: &guest})
-		fresh, err := observe(ctx, d.cfg.Host, in) // with its pending changes
+		fresh, err := observe(ctx, d.cfg.Host, in, host.Skip{}) // with its pending changes
 		if err != nil {
 			return refusedOrUnavailable(err)
 		}

@@ -12,25 +12,17 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// planning returns the context for the reads of a request's plan.
-func (s Spec) planning(ctx context.Context) context.Context {
-	if s.Cover != nil {
-		return host.AsRoutine(ctx)
-	}
-	return ctx
-}
-
 // readPlan reads the plan of a new request. Under a standing order, it only lists backups if a job may prune them during the wait.
-func (d *Desk) readPlan(ctx context.Context, spec Spec, in op.Intent, w draftWait) (op.Plan, error) {
-	plan, err := d.cfg.Host.Plan(spec.planning(ctx), in)
+func (d *Desk) readPlan(ctx context.Context, in op.Intent, skip host.Skip, w draftWait) (op.Plan, error) {
+	plan, err := d.cfg.Host.PlanSkipping(ctx, in, skip)
 	if err != nil {
 		return plan, err
 	}
 	plan = d.withActiveJobs(ctx, plan, w)
 	warns := slices.ContainsFunc(plan.ActiveJobs(), func(job op.PlanItem) bool { return job.Note != "" })
-	if spec.Cover != nil && warns {
-		spec.Cover = nil
-		return d.readPlan(ctx, spec, in, w)
+	if skip.Routine && warns {
+		skip.Routine = false
+		return d.readPlan(ctx, in, skip, w)
 	}
 	return plan, nil
 }

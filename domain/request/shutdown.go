@@ -65,7 +65,7 @@ func (d *Desk) checkPendingChanges(ctx context.Context, doc signedop.Document) e
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	seen, err := observe(ctx, d.cfg.Host, keeper.MarkIntent(doc.Target)) // which reads pending changes
+	seen, err := observe(ctx, d.cfg.Host, keeper.MarkIntent(doc.Target), host.Skip{}) // which reads pending changes
 	if err == nil && len(seen.Config.PendingUntilStop) > 0 {
 		return refused(reasonNotNow, "", "the request expects the guest's exact configuration, but the shutdown would apply "+
 			"pending changes (%s): revert them, or stop the guest first", strings.Join(seen.Config.PendingUntilStop, ", "))

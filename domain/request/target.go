@@ -19,7 +19,12 @@ type TargetReader interface {
 // ReadTarget reads the target of a new order on the node that the intent names. It returns a *RefusedError if this can't be
 // ordered, and host.ErrNoExecutor if the host can't do it. After any other error, the target is unknown.
 func ReadTarget(ctx context.Context, at TargetReader, in op.Intent) (op.Observed, error) {
-	seen, err := observe(ctx, at, in)
+	return ReadTargetSkipping(ctx, at, in, host.Skip{})
+}
+
+// ReadTargetSkipping is ReadTarget without some reads.
+func ReadTargetSkipping(ctx context.Context, at TargetReader, in op.Intent, skip host.Skip) (op.Observed, error) {
+	seen, err := observe(ctx, at, in, skip)
 	switch {
 	case err != nil:
 		return op.Observed{}, err
@@ -40,12 +45,12 @@ func ReadTarget(ctx context.Context, at TargetReader, in op.Intent) (op.Observed
 	return seen, nil
 }
 
-func observe(ctx context.Context, at TargetReader, in op.Intent) (op.Observed, error) {
+func observe(ctx context.Context, at TargetReader, in op.Intent, skip host.Skip) (op.Observed, error) {
 	x := at.Executors()[in.Class]
 	if x == nil {
 		return op.Observed{}, refused(reasonNoExecutor, "", "class %s: nothing here carries it out", in.Class)
 	}
-	return x.Observe(ctx, host.Attempt{Intent: in})
+	return x.Observe(ctx, host.Attempt{Intent: in, Skip: skip})
 }
 
 // findNode returns the node of a guest. Callers may leave it out, or name a wrong one.

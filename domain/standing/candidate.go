@@ -30,7 +30,7 @@ type candidate struct {
 	removal *signedop.Document
 }
 
-func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a ClientOp) (candidate, error) {
+func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a ClientOp, skip host.Skip) (candidate, error) {
 	w := candidate{ClientOp: a, epoch: epoch}
 	w.Intent = a.Intent.Clone()
 	if a.Seen.Node != "" {
@@ -46,13 +46,13 @@ func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a ClientOp) (can
 	if w.facts, err = d.cfg.Host.Facts(ctx, w.Intent.Target); err != nil {
 		return w, unavailable("the target can't be read: %v; nothing was done", err)
 	}
-	return w, d.readTarget(ctx, &w)
+	return w, d.readTarget(ctx, &w, skip)
 }
 
 // readTarget reads what the op's document has to expect of the target.
-func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
+func (d *Desk) readTarget(ctx context.Context, w *candidate, skip host.Skip) error {
 	meant := w.Seen
-	seen, err := request.ReadTarget(ctx, d.cfg.Host, w.Intent)
+	seen, err := request.ReadTargetSkipping(ctx, d.cfg.Host, w.Intent, skip)
 	var no *request.RefusedError
 	switch {
 	case errors.As(err, &no):

@@ -100,12 +100,12 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 	for i, h := range slices.Concat(rotations, others) {
 		switch i { // the target is read once for each kind of order
 		case len(rotations):
-			w, err = d.readCandidate(ctx, epoch, a)
+			w, err = d.readCandidate(ctx, epoch, a, host.Skip{})
 		case 0:
 			// The gate continues this look. The engine reads everything again once it holds the guest.
 			look := host.HandedOn(ctx).OrNew(d.cfg.Clock.Now())
 			ctx = host.HandOn(ctx, look)
-			w, err = d.readCandidate(host.AsRoutine(host.WithLook(ctx, look)), epoch, a)
+			w, err = d.readCandidate(host.WithLook(ctx, look), epoch, a, host.Skip{Routine: true})
 		}
 		if err != nil {
 			return job.Answer{}, err

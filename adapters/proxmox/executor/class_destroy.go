@@ -47,7 +47,7 @@ func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return op.Observed{}, fmt.Errorf("look for an HA resource of %s: %w", a.Intent.Target, err)
 	}
 	if mayHaveWaited := seen.Protection || a.Planned; mayHaveWaited {
-		if seen.Successors, err = h.SameSDNAddress(ctx, seen); err != nil {
+		if seen.Successors, err = h.SameSDNAddress(ctx, seen, a.Skip); err != nil {
 			return op.Observed{}, fmt.Errorf("look for guests with a MAC address of %s: %w", a.Intent.Target, err)
 		}
 	}

@@ -20,8 +20,7 @@ func observeRemoval(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return seen, config, err
 	}
 
-	stray := a.Intent.Params.DestroyUnreferencedDisks
-	whole, err := inventory.ObserveVolumes(ctx, h, *t.Guest, seen, config, stray != nil && *stray)
+	whole, err := inventory.ObserveVolumes(ctx, h, a, seen, config)
 	if err != nil {
 		whole, err = seenOrUnsettled(t, seen, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -18,26 +19,26 @@ func (cl *Cluster) SameMAC(ctx context.Context, seen op.Observed) ([]op.Successo
 	if len(seen.MACs) == 0 {
 		return nil, nil
 	}
-	return cl.findInterfaces(ctx, seen.VMID, func(s op.Successor) bool {
+	return cl.findInterfaces(ctx, seen.VMID, host.Skip{}, func(s op.Successor) bool {
 		return slices.Contains(seen.MACs, s.MAC) || slices.Contains(seen.Config.StaticIPs, s.IP)
 	})
 }
 
 // SameSDNAddress is SameMAC for the interfaces whose IP addresses a destroy of the guest may delete. It reads nothing unless the
 // guest may be on a VNet.
-func (cl *Cluster) SameSDNAddress(ctx context.Context, seen op.Observed) ([]op.Successor, error) {
+func (cl *Cluster) SameSDNAddress(ctx context.Context, seen op.Observed, skip host.Skip) ([]op.Successor, error) {
 	if len(seen.Config.OnVNets) == 0 {
 		return nil, nil
 	}
-	return cl.findInterfaces(ctx, seen.VMID, func(s op.Successor) bool { return slices.Contains(seen.Config.OnVNets, s.Interface) })
+	return cl.findInterfaces(ctx, seen.VMID, skip, func(s op.Successor) bool { return slices.Contains(seen.Config.OnVNets, s.Interface) })
 }
 
-func (cl *Cluster) findInterfaces(ctx context.Context, except int, wanted func(op.Successor) bool) ([]op.Successor, error) {
+func (cl *Cluster) findInterfaces(ctx context.Context, except int, skip host.Skip, wanted func(op.Successor) bool) ([]op.Successor, error) {
 	refers := func(r Reference) bool {
 		i, ok := interfaceIn(r.Value)
 		return ok && r.Guest.Guest.VMID != except && wanted(i)
 	}
-	found, _, err := findReferences(ctx, cl, referenceSearch{Refers: refers, interfaces: true, skipUnreadable: true})
+	found, _, err := findReferences(ctx, cl, referenceSearch{Refers: refers, interfaces: true, skipUnreadable: true, unread: skip.Guests})
 	if err != nil {
 		return nil, err
 	}

@@ -22,9 +22,12 @@ func (e *UnsettledError) Error() string { return e.Err.Error() }
 func (e *UnsettledError) Unwrap() error { return e.Err }
 
 // ObserveVolumes adds the state of a guest's volumes to seen: who else uses them or has linked clones of
-// them, which ones the host can't remove, and whether they are where they should be. With stray, it
-// includes disks that have the guest's number but aren't in its configuration.
-func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observed, config GuestConfig, stray bool) (op.Observed, error) {
+// them, which ones the host can't remove, and whether they are where they should be. If the attempt destroys
+// them, it includes disks that have the guest's number but aren't in its configuration.
+func ObserveVolumes(ctx context.Context, h *Cluster, a host.Attempt, seen op.Observed, config GuestConfig) (op.Observed, error) {
+	g, unreferenced := *a.Intent.Target.Guest, a.Intent.Params.DestroyUnreferencedDisks
+	stray := unreferenced != nil && *unreferenced
+
 	volids, ownerErrors, err := h.OwnVolumes(ctx, g, config)
 	nothingToCheck := len(volids) == 0 && !stray
 	if err != nil || nothingToCheck {
@@ -54,10 +57,10 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 		return seen, err
 	}
 
-	if seen.Template {
-		ctx = host.SkipGuests(ctx, nil) // its linked clones matter, even if they wait in the recycle bin
-	}
 	query := VolumeQuery{Node: seen.Node, VolIDs: volids, Own: &g, SkipUnreadable: true}
+	if !seen.Template { // a template's linked clones matter, even if they wait in the recycle bin
+		query.Unread = a.Skip.Guests
+	}
 	uses, skipped, err := storages.Users(ctx, query)
 	if err != nil {
 		return seen, err

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -24,7 +25,8 @@ func volumeObserver(t *testing.T, h *proxmox.Host) func(stray bool) (op.Observed
 	}
 
 	return func(stray bool) (op.Observed, error) {
-		return inventory.ObserveVolumes(t.Context(), h.Cluster, *target.Guest, seen, config, stray)
+		in := op.Intent{Class: op.GuestDestroy, Target: target, Params: op.Params{DestroyUnreferencedDisks: &stray}}
+		return inventory.ObserveVolumes(t.Context(), h.Cluster, host.Attempt{Intent: in}, seen, config)
 	}
 }
 

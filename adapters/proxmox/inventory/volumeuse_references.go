@@ -45,7 +45,8 @@ var detachedKey = regexp.MustCompile(`^unused\d+$`)
 
 // A referenceSearch looks for guests that refer to something.
 type referenceSearch struct {
-	ignored *op.Guest // its references don't count, so it isn't read
+	ignored *op.Guest           // its references don't count, so it isn't read
+	unread  func(op.Guest) bool // selects more such guests; may be nil
 
 	Refers         func(r Reference) bool
 	Nodes          []string // whose guests must be read; nil for all
@@ -144,7 +145,8 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	guests = slices.DeleteFunc(guests, func(g Placement) bool {
 		if state.Online[g.Node] {
 			isIgnored := s.ignored != nil && g.Guest == *s.ignored
-			return isIgnored || host.IsSkipped(ctx, g.Guest) || (!s.others && !s.needs(g.Node))
+			isUnread := s.unread != nil && s.unread(g.Guest)
+			return isIgnored || isUnread || (!s.others && !s.needs(g.Node))
 		}
 		// The guest that a volume is named for most likely uses it.
 		isLikelyUser := s.others && slices.Contains(s.owners, g.Guest.VMID)

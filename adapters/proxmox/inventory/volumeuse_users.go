@@ -64,6 +64,8 @@ type VolumeQuery struct {
 	Owners []int     // also search the snapshots of these guests
 	// SkipUnreadable skips and returns the guests that are on offline nodes, or that the host doesn't show.
 	SkipUnreadable bool
+	// Unread selects the guests that aren't read; nil for none. See host.Skip.
+	Unread func(op.Guest) bool
 }
 
 // Users finds the guests that refer to volumes, by any storage's name or by path. If each node has its own
@@ -74,7 +76,7 @@ func (st *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skip
 	}
 
 	s := referenceSearch{
-		Nodes: []string{q.Node}, owners: q.Owners, ignored: q.Own, skipUnreadable: q.SkipUnreadable,
+		Nodes: []string{q.Node}, owners: q.Owners, ignored: q.Own, skipUnreadable: q.SkipUnreadable, unread: q.Unread,
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
 	}
 	for _, volid := range q.VolIDs {

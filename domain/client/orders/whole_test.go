@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	enginehost "github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -156,7 +157,7 @@ func (s *service) makes() {
 	if _, err := s.Make(s.Service, 105); err != nil {
 		s.t.Fatal(err)
 	}
-	plan, _ := s.Host.Plan(s.t.Context(), op.Intent{Class: op.GuestDestroy, Target: at105})
+	plan, _ := s.Host.PlanSkipping(s.t.Context(), op.Intent{Class: op.GuestDestroy, Target: at105}, enginehost.Skip{})
 	digest, err := plan.Digest()
 	if err != nil {
 		s.t.Fatal(err)

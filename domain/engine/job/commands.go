@@ -85,7 +85,6 @@ type (
 	Observe struct {
 		Attempt host.Attempt
 		Since   time.Time // see host.ShareSurveys; zero for the last look
-		Routine bool      // see host.AsRoutine
 	}
 
 	// Launch sends the announced request, once. Answer: LaunchDone.
