@@ -29,6 +29,8 @@ type Bin struct {
 	from   eventstore.Cursor
 	tryAt  time.Time
 	failed error // of the last update
+	// failedFast means that the last update didn't wait for the ledger (eventstore.FailFast), so the next one may well succeed.
+	failedFast bool
 }
 
 // An update holds up all callers. So it has a timeout, and there is a pause after a failure.
@@ -46,8 +48,8 @@ func NewBin(view *projections.Runner, ledger journal.Ledger, now func() time.Tim
 // ledger can't be read, it returns the guests that it knew last, and reports the error once for each pause. Until it has read the view,
 // it returns nil and an error.
 func (b *Bin) Guests(ctx context.Context) (map[int]*bin.Guest, error) {
-	guests, updated, err := b.read(ctx)
-	if !updated && guests != nil {
+	guests, isNews, err := b.read(ctx)
+	if !isNews && guests != nil {
 		return guests, nil
 	}
 	return guests, err
@@ -59,25 +61,34 @@ func (b *Bin) Current(ctx context.Context) (map[int]*bin.Guest, error) {
 	return guests, err
 }
 
-// read returns the guests, whether this call ran the last update, and that update's error.
-func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ error) {
+// read returns the guests, and the error of the last update. That error is news once for each pause.
+func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, isNews bool, _ error) {
 	begun := b.begun.Load()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	// An update that began while this call waited has read all that was recorded before the call.
-	if b.begun.Load() != begun || b.now().Before(b.tryAt) {
+	isShared, inPause := b.begun.Load() != begun, b.now().Before(b.tryAt)
+	if (isShared || inPause) && !b.failedFast {
 		return b.guests, false, b.failed
 	}
+
 	b.begun.Add(1)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateTime) // others share the result
 	defer cancel()
 	b.failed = b.update(ctx)
+
 	// A build needs no pause, because the view itself limits how long callers wait.
 	_, isBuilding := errors.AsType[*projections.BehindError](b.failed)
-	if b.failed != nil && !isBuilding {
+	isOutage := b.failed != nil && !isBuilding
+	b.failedFast = isOutage && eventstore.FailsFast(ctx) && ctx.Err() == nil
+	switch {
+	case !isOutage:
+		b.tryAt = time.Time{}
+	case !inPause || !b.failedFast:
 		b.tryAt = b.now().Add(updatePause)
 	}
-	return b.guests, true, b.failed
+	return b.guests, !inPause, b.failed
 }
 
 func (b *Bin) update(ctx context.Context) error {

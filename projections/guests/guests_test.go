@@ -204,3 +204,25 @@ func TestBinSurvivesOutageOfLedger(t *testing.T) {
 	}
 	wantStates(t, b, map[int]bin.State{100: bin.StateLeaving})
 }
+
+func TestBinDoesNotCacheFailureOfCallerThatFailsFast(t *testing.T) {
+	l := newLedger(t)
+	l.wait(100, stay)
+	b := guests.NewBin(l.view(), l, time.Now)
+	wantStates(t, b, map[int]bin.State{100: bin.StateWaiting})
+
+	l.record(100, &bin.Kept{By: "bob"})
+	l.down = errors.New("not connected")
+	hasty := eventstore.FailFast(t.Context())
+	if _, err := b.Guests(hasty); !errors.Is(err, l.down) {
+		t.Errorf("got %v, want the error", err)
+	}
+	if got, err := b.Guests(hasty); err != nil || len(got) != 1 {
+		t.Errorf("got %v, %v; want the last guests, and no second report", got, err)
+	}
+
+	l.down = nil
+	if got, err := b.Current(t.Context()); err != nil || got[100].State != bin.StateLeaving {
+		t.Errorf("right after the blip: got %v, %v; want the keep", got, err)
+	}
+}
