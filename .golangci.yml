@@ -152,7 +152,7 @@ linters:
             - github.com/writ-pve/writ/domain/
             - github.com/writ-pve/writ/internal/slowtest$ # for storetest; the rule "program" denies it to the others
             - github.com/writ-pve/writ/internal/text$
-            - github.com/writ-pve/writ/internal/wait$ # only a timer
+            - github.com/writ-pve/writ/internal/wait$ # only a timer and a semaphore
             - github.com/go-json-experiment/json
             - github.com/hiddeco/sshsig$
             - github.com/looplab/fsm$

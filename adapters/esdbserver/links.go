@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // The prefixes of the streams that EventStoreDB's system projections fill with links.
@@ -72,12 +73,10 @@ func (v *linkView) index(ctx context.Context, stream eventstore.StreamID) (linkI
 		return linkIndex{}, err
 	}
 
-	select {
-	case v.lock <- struct{}{}:
-		defer func() { <-v.lock }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, v.lock) {
 		return linkIndex{}, ctx.Err()
 	}
+	defer func() { <-v.lock }()
 
 	// If the client leaves during a long build, the next call continues from here.
 	for e, err := range v.ReadAll(ctx, cursor(v.indexed), eventstore.Filter{}) {

@@ -8,7 +8,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/gate"
@@ -52,20 +53,19 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 
 	by := g.callerWithSharedTask(r, c, who)
 	upids, reasons := make([]string, len(all)), make([]string, len(all))
-	slots := make(chan struct{}, guestsAtOnce) // an order only holds one until it is on record, which may take a read of its guest
-	var orders sync.WaitGroup
+	var orders errgroup.Group
+	orders.SetLimit(guestsAtOnce) // an order only counts until it is on record, which may take a read of its guest
 	for i, in := range all {
-		orders.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
+		orders.Go(func() error {
 			if t, err := g.cfg.Orders.Order(ctx, by, in); err != nil {
 				reasons[i] = fmt.Sprintf("backup %s: %v", in.Target.Volume, err)
 			} else {
 				upids[i] = t.Order.UPID
 			}
+			return nil
 		})
 	}
-	orders.Wait()
+	_ = orders.Wait()
 
 	if reasons = slices.DeleteFunc(reasons, func(s string) bool { return s == "" }); len(reasons) > 0 {
 		// Don't return a task for the other backups: it would end with OK, although these aren't deleted.

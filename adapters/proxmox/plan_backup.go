@@ -9,8 +9,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -173,16 +174,13 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 		ctx = x.host.ChooseLister(ctx)
 	}
 
-	slots := make(chan struct{}, parallelArchiveReads)
-	var wg sync.WaitGroup
+	var readers errgroup.Group
+	readers.SetLimit(parallelArchiveReads)
 	for _, b := range all {
 		if b.read {
 			continue
 		}
-		wg.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-
+		readers.Go(func() error {
 			b.read = true
 			b.archive, b.err = x.host.ReadArchiveAs(ctx, b.node, b.Name, x.needOf(b))
 			switch refused := api.AsStatus(b.err); {
@@ -193,9 +191,10 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 			case b.err != nil && ctx.Err() != nil:
 				b.err = fmt.Errorf("node %s did not read it within %s", b.node, archivesTime)
 			}
+			return nil
 		})
 	}
-	wg.Wait()
+	_ = readers.Wait()
 }
 
 // needOf returns the need for a backup's configuration.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // readInFlight retries until the store answers. Until the op's target is known, the term isn't ready and
@@ -59,12 +60,10 @@ func acquire(semaphore chan struct{}, j *recoveryJob) (done func()) {
 		return func() {}
 	}
 
-	select {
-	case semaphore <- struct{}{}:
-		return func() { <-semaphore }
-	case <-j.preempted.Done():
+	if !wait.ForSlot(j.preempted, semaphore) {
 		return func() {} // the question will be canceled
 	}
+	return func() { <-semaphore }
 }
 
 // A scan takes up the ops in flight. In the first scan of a term, all ops are read before any of them goes

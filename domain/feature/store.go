@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // Stream lists a ledger's features. Older versions ignore it.
@@ -117,13 +118,11 @@ func (s *Store) has(f *Feature) bool {
 func (s *Store) announce(ctx context.Context, f *Feature) {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
-	select {
-	case s.one <- struct{}{}:
-		defer func() { <-s.one }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, s.one) {
 		s.tellOnce(f)
 		return
 	}
+	defer func() { <-s.one }()
 
 	if s.has(f) {
 		return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // An Event is recorded as JSON.
@@ -62,12 +63,10 @@ func (j *Journal[S]) Update(ctx context.Context, decide func(S) (Event, error)) 
 	if err := ctx.Err(); err != nil { // select would choose at random, and simulations have to be reproducible
 		return j.stream.Empty, err
 	}
-	select {
-	case j.lock <- struct{}{}:
-		defer func() { <-j.lock }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, j.lock) {
 		return j.stream.Empty, ctx.Err()
 	}
+	defer func() { <-j.lock }()
 
 	for {
 		if err := j.stream.catchUp(ctx, j.store, &j.current); err != nil {

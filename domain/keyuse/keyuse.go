@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A Reader reads the ledger when it is asked, and continues where it stopped. Its methods may be called concurrently.
@@ -34,12 +35,10 @@ func NewReader(ledger eventstore.Reader) *Reader {
 
 // LastUses returns when the service last accepted a signature or sign-in of each key, by fingerprint.
 func (r *Reader) LastUses(ctx context.Context) (map[string]time.Time, error) {
-	select {
-	case r.lock <- struct{}{}:
-		defer func() { <-r.lock }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, r.lock) {
 		return nil, ctx.Err()
 	}
+	defer func() { <-r.lock }()
 	for e, err := range r.ledger.ReadAll(ctx, r.cursor, Streams()) {
 		if err != nil {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // These limit the default validity of a document. It is longer for a guest that waits, because its day can move.
@@ -40,12 +41,10 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	defer stopQueueing()
 	// The caller's own queue comes first, so that a caller with many requests doesn't delay others.
 	for _, queue := range []chan struct{}{d.hostSlotsOf(by.Name, spec.Intent.Class), d.slotsFor(spec.Intent.Class)} {
-		select {
-		case queue <- struct{}{}:
-			defer func() { <-queue }()
-		case <-queued.Done():
+		if !wait.ForSlot(queued, queue) {
 			return draftRequest{}, unavailable("too many requests are being made; nothing was asked for")
 		}
+		defer func() { <-queue }()
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout) // the time in the queue must not cut the plan short

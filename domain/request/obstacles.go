@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 const (
@@ -130,13 +131,11 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan)
 
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	select { // the keeper's surveys have their own limit, so that a storage that hangs doesn't block people
-	case d.slotsFor(doc.Class) <- struct{}{}:
-		defer func() { <-d.slotsFor(doc.Class) }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, d.slotsFor(doc.Class)) { // the keeper's surveys have their own limit, so that a storage that hangs doesn't block people
 		return op.Obstacles{op.Obstaclef(fieldUnchecked,
 			"the target can't be read: the service is busy with other looks at the host; try again")}
 	}
+	defer func() { <-d.slotsFor(doc.Class) }()
 
 	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {

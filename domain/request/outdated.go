@@ -5,6 +5,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // ByChange voids a request whose target has changed. No caller has such a name, so the void is neither a decline nor a keep.
@@ -45,12 +46,10 @@ func (d *Desk) isOutdated(ctx context.Context, h History) (bool, error) {
 	defer cancel()
 
 	slots := d.slotsFor(h.Order.Class)
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, slots) {
 		return false, ctx.Err()
 	}
+	defer func() { <-slots }()
 
 	seen, found, err := d.observeFor(ctx, h.Order, h.Made.Plan, hostTimeout)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A restored ledger lacks the guests that were removed after its backup. The desk adopts each one with a request of its own, and
@@ -41,12 +42,10 @@ func (d *Desk) SettleRestore(ctx context.Context) error {
 	}
 
 	p := &d.restore
-	select {
-	case p.lock <- struct{}{}:
-		defer func() { <-p.lock }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, p.lock) {
 		return errors.New("writ is still comparing the recycle bin with Proxmox VE")
 	}
+	defer func() { <-p.lock }()
 
 	if p.done || d.cfg.Clock.Now().Before(p.retryAt) {
 		return p.failure

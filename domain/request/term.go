@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // initReaders is the number of concurrent reads at the start of a term.
@@ -13,12 +14,10 @@ const initReaders = 16
 
 // initTerm runs once in each term. It caches the open requests, and adds those to their guests' streams that are missing there.
 func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
-	select {
-	case d.initLock <- struct{}{}:
-		defer func() { <-d.initLock }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, d.initLock) {
 		return unavailable("the open requests are still being counted; nothing was done, so try again")
 	}
+	defer func() { <-d.initLock }()
 
 	d.mu.Lock()
 	loaded, assigned := d.epoch == epoch, d.assignedEpoch == epoch

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A renewable order replaces the earlier ones for the same client and targets. They take no new ops, but aren't voided, so their
@@ -125,10 +126,8 @@ func (d *Desk) lockRenewals(ctx context.Context, terms signedop.StandingOrder) (
 	if !terms.IsRenewable() {
 		return func() {}, nil
 	}
-	select {
-	case d.renewing <- struct{}{}:
-		return func() { <-d.renewing }, nil
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, d.renewing) {
 		return nil, unavailable("the ledger is busy with standing orders; nothing was done")
 	}
+	return func() { <-d.renewing }, nil
 }

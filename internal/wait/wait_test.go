@@ -24,3 +24,18 @@ func TestForEndsWithTheDurationOrTheContext(t *testing.T) {
 		}
 	})
 }
+
+func TestForSlotEndsWithAFreeSlotOrTheContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slots := make(chan struct{}, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+
+		if !wait.ForSlot(ctx, slots) || len(slots) != 1 {
+			t.Error("the free slot wasn't taken")
+		}
+		if wait.ForSlot(ctx, slots) || ctx.Err() == nil {
+			t.Error("want no slot, once the context has ended")
+		}
+	})
+}

@@ -3,10 +3,10 @@ package requests
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
@@ -57,17 +57,16 @@ func (a *ordersAPI) getManyOrders(ctx context.Context, in *manyOrdersInput) (*ma
 	defer cancel()
 
 	answers := make([]OrderAnswer, len(in.IDs))
-	readers := make(chan struct{}, orderReaders) // semaphore
-	var reading sync.WaitGroup
+	var readers errgroup.Group
+	readers.SetLimit(orderReaders)
 	for i, id := range in.IDs {
-		readers <- struct{}{}
-		reading.Go(func() {
-			defer func() { <-readers }()
+		readers.Go(func() error {
 			order, p := a.readOrder(ctx, id, "", 0)
 			answers[i] = OrderAnswer{ID: route.Clip(id), Order: order, Problem: p}
+			return nil
 		})
 	}
-	reading.Wait()
+	_ = readers.Wait()
 
 	return &manyOrdersOutput{Body: OrderList{Orders: answers}}, nil
 }

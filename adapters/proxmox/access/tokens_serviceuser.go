@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // ticketAge is the age at which a ticket is replaced. The host's tickets are valid for two hours.
@@ -64,12 +65,10 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 
 	// Concurrent reads share one login. A node that hangs doesn't hold up logins at the others.
 	turn := s.loginLock(at)
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, turn) {
 		return nil, fmt.Errorf("log in as %s: %w", s.User, ctx.Err())
 	}
+	defer func() { <-turn }()
 	if held := s.validTicket(); held != nil {
 		return held, nil
 	}
@@ -143,12 +142,10 @@ func (s *ServiceUser) write(ctx context.Context, at api.Endpoint, m api.Mutation
 		err := fmt.Errorf("user.cfg has about %d bytes, and above %d the host refuses all requests", size, UserConfigMax)
 		return nil, api.NotSent(m, err)
 	}
-	select {
-	case s.writeLock <- struct{}{}:
-		defer func() { <-s.writeLock }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, s.writeLock) {
 		return nil, api.NotSent(m, ctx.Err())
 	}
+	defer func() { <-s.writeLock }()
 	return s.SendAsUser(ctx, at, m)
 }
 

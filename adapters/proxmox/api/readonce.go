@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // ReadOnce returns a context under which each path is read once. It continues the context's [host.Look], or begins one.
@@ -55,12 +56,10 @@ func (q question) ask(ctx context.Context, read func() (Reply, error)) (Reply, e
 	}
 	ReadSince(ctx) // no answer may be older than that
 	a := q.answer(ctx)
-	select {
-	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, a.turn) {
 		return Reply{}, &RequestError{Method: http.MethodGet, Path: q.path, Err: ctx.Err()}
 	}
+	defer func() { <-a.turn }()
 	if r := a.reply.Load(); r != nil {
 		return *r, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // This file chooses the front node, which answers questions about the whole cluster. That is the usual node, at api.Client.Front,
@@ -85,12 +86,10 @@ func (cl *Cluster) chooseInTurn(ctx context.Context, again bool) {
 	if !cl.hasSeveralNodes() {
 		return
 	}
-	select {
-	case cl.front.turn <- struct{}{}:
-		defer func() { <-cl.front.turn }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, cl.front.turn) {
 		return
 	}
+	defer func() { <-cl.front.turn }()
 	if !again && cl.front.last.Load() != nil {
 		return
 	}

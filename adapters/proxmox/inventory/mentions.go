@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // Before a volume is removed, the configurations of all guests are read, because any of them
@@ -153,12 +154,10 @@ func (c *configReads) slotsOf(node string) chan struct{} {
 
 func (cl *Cluster) readMentions(ctx context.Context, g Placement, path string, parse mentionParser) ([]Mention, error) {
 	slots := cl.configs.slotsOf(g.Node)
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, slots) {
 		return nil, fmt.Errorf("GET %s: %w", path, ctx.Err())
 	}
+	defer func() { <-slots }()
 	reply, err := cl.getConfig(api.ReadAgain(ctx), g.Node, g.Guest, path) // other searches use it, too
 	if err != nil {
 		return nil, err

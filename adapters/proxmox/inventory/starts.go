@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // startTypes are the tasks that start a guest (including by HA, at boot and from hibernation), or create one with its VMID.
@@ -76,12 +77,10 @@ func (cl *Cluster) followStarts(ctx context.Context, node string, use func(*node
 		cl.starts[node] = n
 	}
 	cl.mu.Unlock()
-	select {
-	case n.turn <- struct{}{}:
-		defer func() { <-n.turn }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, n.turn) {
 		return ctx.Err()
 	}
+	defer func() { <-n.turn }()
 	if !n.read.After(asked) {
 		if err := cl.readStarts(api.ReadAgain(ctx), node, n); err != nil {
 			return err

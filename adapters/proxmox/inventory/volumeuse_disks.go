@@ -8,7 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
@@ -183,19 +184,19 @@ func readLists(ctx context.Context, h *Cluster, lists map[diskListKey]*listing) 
 	if len(lists) > 1 {
 		ctx = h.ChooseLister(ctx)
 	}
-	slots := make(chan struct{}, listsAtOnce)
-	var readers sync.WaitGroup
+
+	var readers errgroup.Group
+	readers.SetLimit(listsAtOnce)
 	for p, list := range lists {
 		if list == nil {
 			continue
 		}
-		slots <- struct{}{}
-		readers.Go(func() {
-			defer func() { <-slots }()
+		readers.Go(func() error {
 			list.rows, list.err = h.VolumesOf(ctx, p.node, p.storage, p.owner)
+			return nil
 		})
 	}
-	readers.Wait()
+	_ = readers.Wait()
 }
 
 // cantUse reports whether a node answered that it can't use a storage.

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // An urgency is the reason why the keeper advances a guest.
@@ -87,12 +88,10 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 func (k *Keeper) takeTurn(ctx context.Context, stream string) (done func(), _ error) {
 	var turn chan struct{}
 	k.editGuestEntry(stream, func(entry *guestEntry) { turn = entry.lock })
-	select {
-	case turn <- struct{}{}:
-		return func() { <-turn }, nil
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, turn) {
 		return nil, refusal.Unavailable("writ is still busy with the guest: try again")
 	}
+	return func() { <-turn }, nil
 }
 
 func (a *advance) run(ctx context.Context) error {

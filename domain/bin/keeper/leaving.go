@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A keep only needs the ledger, but removing the guest's marks needs the host. This file separates the two, so that one guest's calls to the
@@ -47,12 +48,10 @@ func (k *Keeper) putInLine(ctx context.Context, epoch uint64, stream string) {
 
 	k.cfg.Go(func() {
 		defer k.editGuestEntry(stream, func(entry *guestEntry) { entry.isInLine = false })
-		select {
-		case k.leaving <- struct{}{}:
-			defer func() { <-k.leaving }()
-		case <-ctx.Done():
+		if !wait.ForSlot(ctx, k.leaving) {
 			return
 		}
+		defer func() { <-k.leaving }()
 
 		// The wait may have been long. If the term has ended, or the guest has a new order, it stays due for the next Reconcile.
 		term := k.cfg.Engine.Leadership()

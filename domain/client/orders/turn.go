@@ -6,6 +6,7 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // An op that is counted under a standing order must begin within gate.LaunchWithin, and the desk for requests doesn't let a draft queue
@@ -65,9 +66,7 @@ func (d *Desk) awaitTurn(ctx context.Context, pending *pendingCall) (endTurn fun
 
 	queues := d.queuesOf(pending.order)
 	for _, queue := range queues {
-		select {
-		case queue <- struct{}{}:
-		case <-ctx.Done():
+		if !wait.ForSlot(ctx, queue) {
 			return nil, false // all other orders in the queues end, too
 		}
 	}

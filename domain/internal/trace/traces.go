@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A Ref locates an event that leaves a trace.
@@ -98,12 +99,10 @@ func (t *Traces) Compare(credentials []string) {
 // Sync compares the new decisions with the host's traces, and writes the missing ones if mayWrite is true. An old copy of the
 // ledger must not write, because its traces would halt the newest copy.
 func (t *Traces) Sync(ctx context.Context, mayWrite bool) error {
-	select {
-	case t.writing <- struct{}{}:
-		defer func() { <-t.writing }()
-	case <-ctx.Done():
+	if !wait.ForSlot(ctx, t.writing) {
 		return ctx.Err()
 	}
+	defer func() { <-t.writing }()
 	return errors.Join(t.findEarlier(ctx), t.write(ctx, mayWrite))
 }
 

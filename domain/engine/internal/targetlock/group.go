@@ -1,6 +1,10 @@
 package targetlock
 
-import "context"
+import (
+	"context"
+
+	"github.com/writ-pve/writ/internal/wait"
+)
 
 // placesPerGroup is how many ops of a group are admitted at a time. Their queue serves one at a time, so two keep it busy.
 const placesPerGroup = 2
@@ -14,10 +18,8 @@ func (l *Table) joinGroup(ctx context.Context, lock *Lock, name string) {
 	group := l.groups[name]
 	l.mu.Unlock()
 
-	select {
-	case group <- struct{}{}:
+	if wait.ForSlot(ctx, group) {
 		lock.group = group
-	case <-ctx.Done():
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A Table holds the locks of all targets. Its methods may be called concurrently.
@@ -84,10 +85,8 @@ func (l *Table) LockInGroup(ctx context.Context, key string, turn Turn, group st
 		l.joinGroup(ctx, lock, group)
 	}
 	if !lock.joined { // all slots may be taken by shutdowns that hang
-		select {
-		case l.slots <- struct{}{}:
+		if wait.ForSlot(ctx, l.slots) {
 			lock.hasSlot = true
-		case <-ctx.Done():
 		}
 	}
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/writ-pve/writ/adapters/httpapi/client"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -73,26 +75,26 @@ const concurrency = 4
 // runStep calls do for each guest that takes part in a step. The step has passed for a guest unless do returns an error, or
 // leaves a request pending.
 func (d *drill) runStep(ctx context.Context, s step, progress string, do func(context.Context, *guest) error) {
-	var all sync.WaitGroup
+	var all errgroup.Group
+	all.SetLimit(concurrency)
+
 	var announce sync.Once
-	slots := make(chan struct{}, concurrency)
 	for _, g := range d.guests {
 		if ctx.Err() != nil || !g.takesPart(s) {
 			continue
 		}
 		announce.Do(func() { d.say("%s", progress) })
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
+		all.Go(func() error {
 			limited, cancel := context.WithTimeout(ctx, 2*d.stepTimeout) // some steps wait twice
 			defer cancel()
 			err := do(limited, g)
 			if ctx.Err() == nil {
 				d.judge(g, s, err)
 			}
+			return nil
 		})
 	}
-	all.Wait()
+	_ = all.Wait()
 }
 
 // takesPart reports whether a step is to be done for a guest. If not, it records why.
