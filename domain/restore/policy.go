@@ -2,9 +2,11 @@ package restore
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/internal/trace"
@@ -42,17 +44,12 @@ func (c *Comparison) addPolicy(ctx context.Context, ledger journal.Ledger, entri
 	if err != nil {
 		return err
 	}
-	c.Policy = &LostPolicy{Loaded: loaded, retired: RetiredKeys(onHost)}
-	for e, err := range ledger.ReadStream(ctx, gate.PolicyStream, 0) {
-		var known gate.Loaded
-		if err == nil {
-			err = op.Unmarshal(e.Data, &known)
-		}
-		if err != nil {
-			return err
-		}
-		c.Policy.Known = append(c.Policy.Known, known)
+
+	known, err := ReadPolicies(ctx, ledger)
+	if err != nil {
+		return err
 	}
+	c.Policy = &LostPolicy{Loaded: loaded, Known: known, retired: RetiredKeys(onHost)}
 	return nil
 }
 
@@ -75,4 +72,19 @@ func (p *LostPolicy) RetiredLater(file gate.PolicyDocument, now time.Time) (all 
 		}
 	}
 	return all
+}
+
+// ReadPolicies returns all policies on record. It fails if one is damaged, because a restore must know every key that was retired.
+func ReadPolicies(ctx context.Context, ledger eventstore.Reader) (all gate.History, _ error) {
+	for e, err := range ledger.ReadStream(ctx, gate.PolicyStream, 0) {
+		var loaded gate.Loaded
+		if err == nil {
+			err = op.Unmarshal(e.Data, &loaded)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the ledger's policies: %w", err)
+		}
+		all = append(all, loaded)
+	}
+	return all, nil
 }

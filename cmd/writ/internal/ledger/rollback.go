@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"fmt"
 	"slices"
 	"time"
 
@@ -102,16 +101,9 @@ func RevokeTokensOfRemoved(ctx context.Context, l *Ledger, c *config.Config, sin
 		return nil
 	}
 
-	var policies gate.History
-	for e, err := range l.ReadStream(ctx, gate.PolicyStream, 0) {
-		var loaded gate.Loaded
-		if err == nil {
-			err = op.Unmarshal(e.Data, &loaded)
-		}
-		if err != nil {
-			return fmt.Errorf("read the ledger's policies: %w", err)
-		}
-		policies = append(policies, loaded)
+	policies, err := restore.ReadPolicies(ctx, l)
+	if err != nil {
+		return err
 	}
 
 	removed := append(policies, gate.Loaded{At: now, Policy: config.PolicyOrNil(c.Policy.Path).Document()}).Removals()
