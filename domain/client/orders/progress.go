@@ -3,12 +3,9 @@ package orders
 import (
 	"cmp"
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -119,76 +116,4 @@ func (d *Desk) addWaits(ctx context.Context, t *Task) error {
 		t.Waits = "approved: do the same again to carry it out"
 	}
 	return err
-}
-
-// taskOf converts an order's status to a task like those of Proxmox VE.
-func taskOf(o *client.Order, in *request.Streams, s request.Status) Task {
-	doc, at := in.Request.Order, cmp.Or(s.EndedAt, in.Op.Since, in.Wait.At)
-	t := Task{Order: o, asked: in.Request.State != "", untried: !o.Needless && in.Request.State == "" && in.Op.State == op.Absent}
-	if t.asked {
-		t.askedAt = s.OrderedAt
-	}
-	keptOnEntry := s.GuestKept() && in.Wait.MarkedAt.IsZero() // it had the marks for a moment, but its tool must not forget it
-	if !s.RecycledAt.IsZero() && !doc.AtOnce && !keptOnEntry {
-		t.recycledAt = later(s.RecycledAt, o.At) // it may have been there already
-	}
-	timedOut := s.EndedBy == "" && in.Request.State != "" && !at.Before(doc.ExpiresAt)
-	// A repeated removal joins this order, instead of replacing it before people have decided.
-	strandedInBin := s.Phase == request.PhaseStranded && !t.recycledAt.IsZero() && in.Op.Voided == nil && !timedOut
-	switch {
-	case s.Phase == request.PhasePreparing:
-		t.Phase = Preparing
-	case s.Phase == request.PhaseWaiting, strandedInBin:
-		t.Phase = Waiting
-	case s.Phase == request.PhaseRunning:
-		t.Phase = Running
-	case s.Outcome == request.OutcomeSucceeded:
-		t.end(OK, at)
-		if e := in.Op.Succeeded; e != nil && host.Succeeded(e.ExitStatus) {
-			t.Exit = e.ExitStatus
-		}
-	case s.Outcome == request.OutcomeFailed:
-		t.end(s.Why, in.Op.Since)
-		t.namesOthers = namesOthers(in.Op.Failed.Kind, in.Op.Failed.Evidence)
-		t.untouched, t.attempts = s.Effect == op.EffectNone, in.Op.Attempt
-		ranAsRequested := in.Request.State != "" && in.Op.Payload == in.Request.Made.DocumentSHA256
-		if t.untouched && ranAsRequested && s.LateNo == nil && !o.Intent.About().SubmittedByCaller { // which needs a new approval
-			t.approved, t.expected, t.mismatched = doc.ExpiresAt, new(doc.Expect), isMismatch(in.Op.Failed)
-		}
-	case t.untried:
-		t.end(s.Why, at)
-		t.Until = o.Refused.Until
-		// A call that has timed out ends with the reason of its delay.
-		if n := len(in.Delays); n > 0 && strings.HasPrefix(s.Why, gaveUp) {
-			outcome, _, _ := strings.Cut(s.Why, neverLater)
-			t.namesOthers, t.delay = true, givenUp(outcome, in.Delays[n-1])
-		}
-	case timedOut && in.Op.Voided != nil && len(s.ApprovedBy) > 0:
-		t.end("its request expired before it could run", at)
-	case s.Outcome == request.OutcomeExpired, timedOut:
-		t.end("it was not approved in time", at)
-	case in.Op.Voided != nil && in.Op.Voided.VoidedBy == request.ByChange:
-		t.end(s.Why, at)
-		t.outdated = true
-	case s.EndedBy == o.Client && !t.asked:
-		t.end(s.Why, at)
-	case s.EndedBy == o.Client: // the client may order again
-		t.end(personOf(s.EndedBy)+" withdrew the request", at)
-	default:
-		if s.Outcome == request.OutcomeKept {
-			s.Why = reasonOfKeep(s.Why)
-		}
-		t.end(withReason("refused by "+cmp.Or(s.EndedBy, "writ"), s.Why), at)
-		t.Until, t.askedAt, t.declined = at.Add(rememberRefusal), cmp.Or(t.askedAt, at), s.Outcome == request.OutcomeDeclined
-		if in.IsRequester(s.EndedBy) {
-			t.undoneBy = s.EndedBy
-		}
-	}
-
-	// A late no counts before its void is on record, and even if the op is spent. A guest that has waited is kept instead.
-	isOthers := func(no op.LateNo) bool { return no.By != o.Client }
-	if s.Guest == "" && slices.ContainsFunc(in.LateNoes, isOthers) {
-		t.declined = true
-	}
-	return t
 }
