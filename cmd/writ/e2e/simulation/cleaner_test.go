@@ -39,7 +39,7 @@ func (r *requests) clean() {
 		if lead == nil || s.calm || r.old {
 			return
 		}
-		r.stir()
+		r.keepAwake()
 		if old := c.terms.Nonce; old != "" && s.rng.per1000(50) {
 			c.doubted = s.step
 			s.tell("a person voids the cleaner's order")

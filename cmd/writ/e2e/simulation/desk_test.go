@@ -48,7 +48,7 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			}
 			err := s.witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), stream, revision)
 			if err == nil && s.requests.losesKeep {
-				s.after(time.Second, func() { s.requests.loseKeep(stream, revision) })
+				s.after(time.Second, func() { s.requests.restoreBeforeKeep(stream, revision) })
 			}
 			return err
 		},
@@ -199,7 +199,7 @@ func (p *process) opsIn(ctx context.Context, wanted op.State, vmid int, since ti
 	})
 }
 
-// doze prolongs the waits of a process while nothing happens, so that days pass quickly. stir ends that.
+// doze prolongs the waits of a process while nothing happens, so that days pass quickly. keepAwake ends that.
 func (r *requests) doze(c *call, d *dice, now time.Time) {
 	if c.due.Sub(now) < 900*time.Millisecond || now.Before(r.awake) || r.calls > 0 {
 		return
@@ -212,8 +212,8 @@ func (r *requests) doze(c *call, d *dice, now time.Time) {
 
 func (s *sim) longestDoze() time.Duration { return s.lease / 3 }
 
-// stir keeps all processes awake for a while.
-func (r *requests) stir() {
+// keepAwake keeps all processes awake for a while.
+func (r *requests) keepAwake() {
 	now := r.sim.now()
 	r.awake = now.Add(15 * time.Second)
 	for _, c := range r.sim.parked {

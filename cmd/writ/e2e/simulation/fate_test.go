@@ -41,7 +41,7 @@ func (s *sim) disturb() {
 	case p == nil || p.leaving:
 	case k < 2:
 		s.figures.Events["crashes"]++
-		s.fall(i)
+		s.crash(i)
 		s.riseLater(i)
 	case k == 2:
 		s.figures.Events["orderly stops"]++
@@ -172,20 +172,20 @@ func (s *sim) copyLedger() {
 		}
 		return
 	case rolled:
-		next.forget()
+		next.rollBackMarks()
 	case noCopies, restored:
 	}
-	s.use(next)
+	s.restartOn(next)
 	if r.per1000(600) {
 		s.after(r.between(time.Minute, 2*time.Minute), func() { s.acceptRollback(next) })
 	}
 }
 
-// use restarts all instances on another copy of the ledger.
-func (s *sim) use(next *copyOf) {
+// restartOn restarts all instances on another copy of the ledger.
+func (s *sim) restartOn(next *copyOf) {
 	for _, i := range s.instances {
 		if i.up != nil {
-			s.fall(i)
+			s.crash(i)
 		}
 		i.coming = false
 		i.copy = next
@@ -193,8 +193,8 @@ func (s *sim) use(next *copyOf) {
 	}
 }
 
-// forget makes the marks as old as the copy.
-func (c *copyOf) forget() {
+// rollBackMarks makes the high-water marks as old as the copy.
+func (c *copyOf) rollBackMarks() {
 	mark := leader.Mark{Ledger: c.sim.ledger}
 	for e, err := range c.memory.ReadAll(context.Background(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err == nil {
@@ -225,7 +225,7 @@ func (s *sim) attemptTokens() (names []string) {
 func (s *sim) acceptRollback(c *copyOf) {
 	for _, i := range s.instances {
 		if i.up != nil {
-			s.fall(i)
+			s.crash(i)
 		}
 		i.coming = false
 	}

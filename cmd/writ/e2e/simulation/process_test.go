@@ -276,8 +276,8 @@ func (p *process) hostTime(ctx context.Context) (at time.Time, err error) {
 	return at, err
 }
 
-// fall lets a process die. Only what is already on its way still takes effect.
-func (s *sim) fall(i *instance) {
+// crash lets a process die. Only what is already on its way still takes effect.
+func (s *sim) crash(i *instance) {
 	p := i.up
 	i.up = nil
 	s.tell(p.name, "dies")

@@ -241,7 +241,7 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	if s.rng.per1000(600) {
 		s.after(s.rng.between(15*time.Second, time.Minute), func() {
 			if lead := s.leader(); lead != nil && !s.calm {
-				r.stir()
+				r.keepAwake()
 				r.approve(lead.up)
 			}
 		})
@@ -404,7 +404,7 @@ func (r *requests) rest() {
 	}
 	var listed []request.Recycled
 	var err error
-	r.stir()
+	r.keepAwake()
 	s.run(s.now().Add(time.Minute), nil)
 	r.listedAt = s.step
 	if r.await(func(ctx context.Context) { listed, _, err = lead.up.desk.UpdateAndListBin(ctx, boss) }); err != nil {
@@ -433,7 +433,7 @@ func (r *requests) compare(listed []request.Recycled) {
 		protected := there && g.Protection
 		record := r.guests[g.Instance]
 		switch {
-		case i < 0 && protected && !record.restored && !r.forgotten(record) && (hasLine(g) || !s.leftProtected(vmid)):
+		case i < 0 && protected && !record.restored && !r.hasLostRemoval(record) && (hasLine(g) || !s.leftProtected(vmid)):
 			s.wrong("guest %s is in the recycle bin, and not listed: %q", g.Name, g.Description)
 		case i >= 0 && !there:
 			s.wrong("guest %d is listed in the recycle bin, and is gone", vmid)

@@ -10,27 +10,27 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// restore replaces the ledger by a backup while guests wait. Often it is the newest one, and everything continues. Otherwise people
-// accept that events are missing.
-func (r *requests) restore() {
+// restoreBackup replaces the ledger by a backup while guests wait. Often it is the newest one, and everything continues.
+// Otherwise people accept that events are missing.
+func (r *requests) restoreBackup() {
 	s, d := r.sim, &r.sim.rng
-	now := s.newest()
-	if s.calm || now.records == 0 {
+	ledger := s.newest()
+	if s.calm || ledger.records == 0 {
 		return
 	}
-	records := now.records
+	records := ledger.records
 	if d.per1000(500) {
 		records -= d.upTo(1 + records/2)
 	}
-	next := r.cut(records)
-	if records < now.records {
+	next := r.restartOnFirstEvents(records)
+	if records < ledger.records {
 		s.after(d.between(time.Minute, 2*time.Minute), func() { s.acceptRollback(next) })
 	}
 }
 
-// loseKeep restores a backup from just before a keep, together with the high-water mark. Only the host can reveal that, and people
-// take hours to notice.
-func (r *requests) loseKeep(stream string, revision uint64) {
+// restoreBeforeKeep restores a backup from just before a keep, together with the high-water mark. Only the host can reveal that,
+// and people take hours to notice.
+func (r *requests) restoreBeforeKeep(stream string, revision uint64) {
 	s := r.sim
 	if !r.losesKeep || s.calm {
 		return
@@ -39,43 +39,45 @@ func (r *requests) loseKeep(stream string, revision uint64) {
 	for e, err := range s.newest().memory.ReadStream(context.Background(), eventstore.StreamID(stream), eventstore.Revision(revision)) {
 		noError(err)
 		r.reached("keeps lost with the ledger")
-		next := r.cut(int(e.Position) - 1 - s.rng.upTo(3))
-		next.forget()
+		next := r.restartOnFirstEvents(int(e.Position) - 1 - s.rng.upTo(3))
+		next.rollBackMarks()
 		s.after(min(r.undo/4, s.start.Add(r.undo*3/2).Sub(s.now())), func() { s.acceptRollback(next) })
 		return
 	}
 }
 
-// cut restarts all instances on a copy with the first events of the ledger.
-func (r *requests) cut(records int) *copyOf {
-	s, now := r.sim, r.sim.newest()
+// restartOnFirstEvents restarts all instances on a copy with the first events of the ledger.
+func (r *requests) restartOnFirstEvents(records int) *copyOf {
+	s, ledger := r.sim, r.sim.newest()
 	for _, o := range r.all {
-		o.lost, o.ended, o.binding = true, false, false // recorded is called again for what the backup has
+		// Each request counts as lost, until the copy's events are recorded again.
+		o.lost, o.ended, o.binding = true, false, false
 	}
-	next := r.copy(func() *copyOf { return now.branch(len(s.copies), records) })
+	next := r.addCopy(func() *copyOf { return ledger.branch(len(s.copies), records) })
 	s.figures.Events["ledgers copied"]++
-	s.tell("the ledger is restored with", strconv.Itoa(records), "of", strconv.Itoa(now.records), "events")
-	r.stir()
-	s.use(next)
+	s.tell("the ledger is restored with", strconv.Itoa(records), "of", strconv.Itoa(ledger.records), "events")
+	r.keepAwake()
+	s.restartOn(next)
 	return next
 }
 
-// forgotten reports whether the restored ledger doesn't know why a guest is in the recycle bin. The guest stays there, and isn't
-// listed.
-func (r *requests) forgotten(g *guestRecord) bool {
+// hasLostRemoval reports whether the restored ledger doesn't know why a guest is in the recycle bin. The guest stays there, and
+// isn't listed.
+func (r *requests) hasLostRemoval(g *guestRecord) bool {
 	return slices.ContainsFunc(r.all, func(o *opRequest) bool { return o.lost && o.guest == g && o.doc.SetAside != "" })
 }
 
-// upgrade replaces the ledger by one as version 7bebeb9 leaves it: guests wait, but have no streams, and keeps have left no trace.
-func (r *requests) upgrade() {
+// useLedgerOfOldVersion replaces the ledger by one as version 7bebeb9 leaves it: guests wait, but have no streams, and keeps
+// have left no trace.
+func (r *requests) useLedgerOfOldVersion() {
 	s := r.sim
-	now := s.newest()
-	if s.calm || now.records == 0 {
+	ledger := s.newest()
+	if s.calm || ledger.records == 0 {
 		return
 	}
 	for _, i := range s.instances {
 		if i.up != nil {
-			s.fall(i)
+			s.crash(i)
 		}
 		i.aliveAt = time.Time{}
 	}
@@ -89,16 +91,16 @@ func (r *requests) upgrade() {
 			r.reached("guests waiting in an old ledger")
 		}
 	}
-	next := r.copy(func() *copyOf { return now.without(len(s.copies), bin.IsStream) })
-	next.forget()
+	next := r.addCopy(func() *copyOf { return ledger.without(len(s.copies), bin.IsStream) })
+	next.rollBackMarks()
 	r.old = false
 	s.tell("the ledger is one of an older version")
-	r.stir()
-	s.use(next)
+	r.keepAwake()
+	s.restartOn(next)
 }
 
-// copy makes a copy the newest one. Its events are recorded again, but nothing happens again.
-func (r *requests) copy(branch func() *copyOf) *copyOf {
+// addCopy makes a copy the newest one. Its events are recorded again, but nothing happens again.
+func (r *requests) addCopy(branch func() *copyOf) *copyOf {
 	clear(r.states)
 	clear(r.cleaning.voided)
 	r.copying = true

@@ -288,7 +288,7 @@ func (s *sim) stop() {
 	s.over, s.calm = true, true
 	for _, i := range s.instances {
 		if i.up != nil {
-			s.fall(i)
+			s.crash(i)
 		}
 	}
 	synctest.Wait()

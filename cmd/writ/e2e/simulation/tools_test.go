@@ -104,7 +104,7 @@ func (r *requests) raid(vmid int) {
 	if lead == nil || r.sim.calm {
 		return
 	}
-	r.stir()
+	r.keepAwake()
 	r.deliverFiles(lead, vmid)
 	r.tidyUp(lead.up, vmid)
 }
@@ -196,7 +196,7 @@ func (r *requests) retry(vmid int) {
 	if lead == nil || s.over {
 		return
 	}
-	r.stir()
+	r.keepAwake()
 	if s.rng.per1000(300) {
 		r.signFile(vmid) // which the keep doesn't bar
 	}
