@@ -74,14 +74,6 @@ func (f fields) reserve(account string, readers []string) error {
 	return f.set(userStreamList, list)
 }
 
-// Allow is Grant without readers.
-//
-// Deprecated: Use [Grant].
-func Allow(ctx context.Context, o Options, account string, exclusive bool) error {
-	_, err := Grant(ctx, o, Access{Account: account, Alone: exclusive})
-	return err
-}
-
 // IsUnshared reports whether a database shows no sign of other users: $settings has no access list, that of $all names no other
 // ordinary account, and isForeign is false for every event. o needs an administrator's credentials. It may read the whole database.
 func IsUnshared(ctx context.Context, o Options, own Access, isForeign func(*eventstore.Recorded) bool) (bool, error) {

@@ -39,7 +39,7 @@ func (r changeReader) Read(ctx context.Context, path, query string, into any) er
 // readAsService is like Session.Read. The path has a caller's values, which must not lead to another object.
 func (g *Gateway) readAsService(ctx context.Context, path, query string, into any) error {
 	leaves := slices.ContainsFunc(strings.Split(path, "/"), func(part string) bool { return part == "." || part == ".." })
-	if leaves || g.cfg.ReadAsService == nil {
+	if leaves {
 		return &Refusal{Status: http.StatusForbidden, Text: "Permission check failed"}
 	}
 

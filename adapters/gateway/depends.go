@@ -83,9 +83,6 @@ type hostView struct {
 
 // HAConfig implements call.Host.
 func (h hostView) HAConfig(section string) (map[string]retention.Settings, error) {
-	if h.g.cfg.HAConfig == nil {
-		return map[string]retention.Settings{}, nil
-	}
 	return h.g.cfg.HAConfig(h.r.Context(), section)
 }
 

@@ -12,7 +12,7 @@ import (
 func (g *Gateway) detachFromBin(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
 	drives := c.DetachedDrives()
-	if !one || len(drives) == 0 || g.cfg.Detach == nil || g.recycledGuest(r.Context(), at.Guest.VMID) == nil {
+	if !one || len(drives) == 0 || g.recycledGuest(r.Context(), at.Guest.VMID) == nil {
 		return false
 	}
 

@@ -41,9 +41,6 @@ func (g *Gateway) refuseNewIdentity(w http.ResponseWriter, r *http.Request, c ca
 
 // carryKeep makes a keep cover the identity that a call gives its guest. It answers the call and returns false if it can't.
 func (g *Gateway) carryKeep(w http.ResponseWriter, r *http.Request, c call.Call, at op.Target) bool {
-	if g.cfg.CarryKeep == nil {
-		return true
-	}
 	param := identityParam(*at.Guest)
 	values := slices.Clone(c.Params[param])
 	if slices.Contains(deletedBy(c), param) {

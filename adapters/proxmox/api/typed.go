@@ -113,11 +113,6 @@ func (t Typed) Pools(ctx context.Context) (pve.Pools, error) {
 	return typedRead(t, func(c *pve.Client) (pve.Pools, error) { return c.Pools(ctx) })
 }
 
-// Storages lists the storages, with only a few of their options.
-func (t Typed) Storages(ctx context.Context) (pve.ClusterStorages, error) {
-	return typedRead(t, func(c *pve.Client) (pve.ClusterStorages, error) { return c.ClusterStorages(ctx) })
-}
-
 // Permissions returns the reader's own privileges on an object, or on all objects if it is empty.
 func (t Typed) Permissions(ctx context.Context, object string) (Permissions, error) {
 	return t.permissions(ctx, pve.PermissionsOptions{Path: object})

@@ -53,10 +53,6 @@ func typedCalls(t *testing.T) []typedCall {
 		}, "[pve2 10.99.0.2 0][pve1 10.99.0.1 1]"},
 		{"GET /cluster/nextid", recorded("nextid"), nextID, "101"},
 		{"GET /cluster/nextid", rawhost.Data(`101`), nextID, "101"}, // as the API's schema describes it
-		{"GET /storage", recorded("storages"), func(ctx context.Context, h api.Typed) (string, error) {
-			rows, err := h.Storages(ctx)
-			return show(rows, func(s *pve.ClusterStorage) []any { return []any{s.Storage} }), err
-		}, "[local][lab]"},
 		{"GET /pools", recorded("pools"), func(ctx context.Context, h api.Typed) (string, error) {
 			rows, err := h.Pools(ctx)
 			return show(rows, func(p *pve.Pool) []any { return []any{p.PoolID} }), err

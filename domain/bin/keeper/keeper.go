@@ -150,11 +150,11 @@ type Config struct {
 	Frozen func(ctx context.Context) error
 	// UnfrozenAt returns when the last freeze ended; zero if none has. Optional.
 	UnfrozenAt func(ctx context.Context) (time.Time, error)
-	// Batch returns a context under which a request's surveys share the reads of other guests since a time. Optional.
+	// Batch returns a context under which a request's surveys share the reads of other guests since a time.
 	Batch func(ctx context.Context, since time.Time) context.Context
 	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
 	Go func(func())
-	// PastPolicy reads a policy that is or was in force. Optional.
+	// PastPolicy reads a policy that is or was in force.
 	PastPolicy func(ctx context.Context, serial uint64) (gate.Loaded, error)
 }
 

@@ -94,7 +94,7 @@ func (a *advance) gatherReleases(ctx context.Context) (err error) {
 			return refusal.Unavailable("the record of freezes can't be read: %v", err)
 		}
 	}
-	if a.cfg.PastPolicy != nil && g.State == bin.StateDue {
+	if g.State == bin.StateDue {
 		a.look.RelaxedAt, err = a.relaxedAt(ctx)
 	}
 	return err

@@ -164,7 +164,7 @@ func (k *Keeper) rankOf(stream string, now time.Time) time.Time {
 // inQueueBatch returns the context for a step. Without a batch, each guest of a queue would read all guests of the cluster. No
 // shared read is older than the guest's day.
 func (a *advance) inQueueBatch(ctx context.Context) context.Context {
-	if !a.wasQueued || a.cfg.Batch == nil {
+	if !a.wasQueued {
 		return ctx
 	}
 	now := a.cfg.Clock.Now()

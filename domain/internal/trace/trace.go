@@ -2,7 +2,7 @@
 // a policy, a revocation, and an order that was added or voided. Such a decision launches nothing, so the host has no
 // attempt for it.
 //
-// Package restore is the entry point. This package is separate only because package leader has released names for it.
+// Package restore is the entry point.
 package trace
 
 import (

@@ -31,15 +31,8 @@ func (c *Client) MentionRestore(ctx context.Context, unknown error) error {
 }
 
 // IsApplied asks whether one order has run. The writ is nil if the caller only has an id.
-func (c *Client) IsApplied(ctx context.Context, id string, writ *signedop.Unverified) (answer ops.Applied, err error) {
-	path := "/v1/applied/" + id
-	err = c.Get(ctx, path, &answer)
-
-	// The audience only matters after a restore, and an older service would reject it.
-	if err == nil && writ != nil && answer.WasRestored() {
-		err = c.Get(ctx, path+AudienceQuery(writ), &answer)
-	}
-	return answer, err
+func (c *Client) IsApplied(ctx context.Context, id string, writ *signedop.Unverified) (ops.Applied, error) {
+	return get[ops.Applied](ctx, c, "/v1/applied/"+id+AudienceQuery(writ))
 }
 
 // AudienceQuery returns the query by which a restored ledger recognises a file that it has never seen. It is empty for nil.

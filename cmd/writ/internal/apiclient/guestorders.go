@@ -35,7 +35,7 @@ func (c *Client) OpOfGuest(ctx context.Context, notes io.Writer, guest string) (
 // OrderOfGuest returns the open request for the guest with a name or VMID, or else its newest order. It explains its choice in notes.
 func (c *Client) OrderOfGuest(ctx context.Context, notes io.Writer, guest string) (op.Nonce, error) {
 	open, err := c.openRequestOf(ctx, guest)
-	if err != nil && !hasStatus(err, http.StatusNotFound) { // a service can run without requests
+	if err != nil {
 		return "", err
 	}
 	if open.Nonce != "" {
@@ -65,7 +65,7 @@ func (c *Client) newestOrder(ctx context.Context, guest string) (string, error) 
 	nonce, at := newest.Nonce, newest.Began
 	for query := guestQuery(guest); query != nil; {
 		list, err := c.Requests(ctx, query)
-		if err != nil && !hasStatus(err, http.StatusNotFound) {
+		if err != nil {
 			return "", err
 		}
 

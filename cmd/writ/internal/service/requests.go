@@ -94,7 +94,7 @@ func (e keepingEngine) Void(ctx context.Context, n op.Nonce, no op.No) job.Answe
 
 // openCalls lists the gateway's calls that are being prepared.
 func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order, error) {
-	return requests.New(s.views.of(requests.View{}), s.Store).OpenCalls(ctx, now)
+	return requests.New(s.views.of(requests.View{}), s.Store).OpenCallsOn(ctx, now, func(op.Target) bool { return true })
 }
 
 // droppedCalls lists the gateway's calls that were given up after a restart.
