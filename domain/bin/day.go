@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -44,7 +45,7 @@ func (g Guest) approvedLate(at time.Time) bool {
 // noticeLeft returns how much of the notice period was left when an outage began. It returns false if the outage didn't overlap
 // the notice period, or if the guest's day has already moved to make up for it.
 func (g Guest) noticeLeft(o Outage) (left time.Duration, lost bool) {
-	left = min(g.noticePeriod(), g.Day.Sub(later(o.From, g.Counted)))
+	left = min(g.noticePeriod(), g.Day.Sub(journal.Later(o.From, g.Counted)))
 	return left, g.State == StateWaiting && left > 0 && o.Until.Add(left).After(g.Day)
 }
 
@@ -107,25 +108,18 @@ func (g Guest) Continues(seen op.Observed) (since time.Time, ok bool) {
 
 // DayInBin returns the earliest day of a new order on a guest whose days count since a time.
 func DayInBin(since time.Time, undo time.Duration, now time.Time) time.Time {
-	return later(since.Add(undo), now.Add(min(maxNotice, undo)))
+	return journal.Later(since.Add(undo), now.Add(min(maxNotice, undo)))
 }
 
 // DayIfApproved returns the earliest time at which the order runs if it gets its last approval now.
 func (g Guest) DayIfApproved(now time.Time) time.Time {
 	switch {
 	case g.State == StateEntering && g.MarkedAt.IsZero() && g.Order.SetAside != "":
-		return later(g.Day, now.Add(g.Terms.Undo()).Truncate(time.Second))
+		return journal.Later(g.Day, now.Add(g.Terms.Undo()).Truncate(time.Second))
 	case g.approvedLate(now):
-		return later(g.Day, now.Add(g.noticePeriod()).Truncate(time.Second))
+		return journal.Later(g.Day, now.Add(g.noticePeriod()).Truncate(time.Second))
 	}
 	return g.Day
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 func roundUpToSecond(t time.Time) time.Time {

@@ -179,7 +179,7 @@ func (g *Guest) applyToOrder(e Event) error {
 		g.Autostart = e.Autostart
 		return g.moveDay(e.Day, e.Terms)
 	case *Unchanged:
-		g.Check, g.Counted = e.Check, later(g.Counted, e.OffAt)
+		g.Check, g.Counted = e.Check, journal.Later(g.Counted, e.OffAt)
 	case *DayMoved:
 		return g.followMove(e)
 	case *DayCame:

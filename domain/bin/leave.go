@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -140,7 +141,7 @@ func (g Guest) recheck(l Look, now time.Time) Step {
 func (g Guest) NeedsCare(now time.Time) bool {
 	switch {
 	case g.State == StateKept:
-		return now.Before(later(g.At.Add(checkEvery), g.Order.ExpiresAt))
+		return now.Before(journal.Later(g.At.Add(checkEvery), g.Order.ExpiresAt))
 	case g.State == StateStranded && !g.InBin():
 		return now.Before(g.Order.ExpiresAt.Add(checkEvery))
 	}

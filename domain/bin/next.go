@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -46,7 +47,7 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	case StateEntering:
 		return g.enter(l, policy, now)
 	case StateStranded:
-		l.Wanted = l.Wanted || g.hasRestoredKeepAfter(later(l.SeenAt, g.Check.OffAt))
+		l.Wanted = l.Wanted || g.hasRestoredKeepAfter(journal.Later(l.SeenAt, g.Check.OffAt))
 		return g.lookDaily(l, now)
 	}
 
@@ -179,7 +180,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	}
 
 	if g.InBin() && !g.Order.AtOnce {
-		e.Day = later(g.Day, roundUpToSecond(DayInBin(e.Since, e.Undo(), now)))
+		e.Day = journal.Later(g.Day, roundUpToSecond(DayInBin(e.Since, e.Undo(), now)))
 	} else if !g.InBin() && now.After(g.Day) { // it was still in use on its day, so people don't expect it to go when they stop it
 		e.Day = roundUpToSecond(now.Add(g.noticePeriod()))
 	}
@@ -188,7 +189,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 
 // awaitShutdown waits for the ledger to show the guest's shutdown. Meanwhile, reads only find out whether the guest is gone.
 func (g Guest) awaitShutdown(l Look, now time.Time) Step {
-	readToday := now.Sub(later(l.SeenAt, g.At)) < checkEvery
+	readToday := now.Sub(journal.Later(l.SeenAt, g.At)) < checkEvery
 	if l.Guest == nil && (l.Wanted || !readToday) {
 		return Step{Do: Read}
 	}
@@ -235,7 +236,7 @@ func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
 	if seen := l.Guest; seen != nil && seen.At.After(g.Check.OffAt) && !l.Op.FenceStands() {
 		return record(&Unchanged{Check: seen.check()})
 	}
-	l.SeenAt = later(l.SeenAt, g.Check.OffAt)
+	l.SeenAt = journal.Later(l.SeenAt, g.Check.OffAt)
 	s := g.lookDaily(l, now)
 	if now.Before(g.Day) && g.Day.Before(s.At) {
 		s.At = g.Day
@@ -258,7 +259,7 @@ func (g Guest) awaitNode(seen *Seen) Step {
 // lookDaily reads a guest once a day, and whenever that is wanted.
 func (g Guest) lookDaily(l Look, now time.Time) Step {
 	every := g.checkInterval(now)
-	next := later(l.SeenAt, g.Check.OffAt).Add(every)
+	next := journal.Later(l.SeenAt, g.Check.OffAt).Add(every)
 	s := Step{At: next}
 	switch {
 	case l.Wanted && l.Guest == nil:

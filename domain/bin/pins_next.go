@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -39,7 +40,7 @@ const (
 func (p Pins) Next(g Guest, l PinLook, now time.Time) (PinAction, time.Time) {
 	switch {
 	case g.Removed() && g.State != StateDestroying && l.AtRisk:
-		checkAt := later(p.At, l.PinnedAt).Add(checkEvery)
+		checkAt := journal.Later(p.At, l.PinnedAt).Add(checkEvery)
 		roomIsUnchecked := l.NeedsRoom && l.PinnedAt.IsZero()
 		if p.AreSetFor(g) && now.Before(checkAt) && !roomIsUnchecked {
 			return PinIdle, checkAt

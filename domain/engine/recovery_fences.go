@@ -6,6 +6,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -57,8 +58,8 @@ func (r *recovery) dropFenceLocked(n op.Nonce) {
 
 	for other, f := range r.fences {
 		if known && f.target == gone.target {
-			f.since = later(f.since, gone.since)
-			f.voidAt = later(f.voidAt, gone.voidAt)
+			f.since = journal.Later(f.since, gone.since)
+			f.voidAt = journal.Later(f.voidAt, gone.voidAt)
 			r.fences[other] = f
 		}
 	}

@@ -105,8 +105,8 @@ func (r *recovery) liftDue(n op.Nonce) (dueHere, dueOnHost time.Time, alone bool
 		if f.target != own.target {
 			continue
 		}
-		dueHere = later(dueHere, f.since)
-		dueOnHost = later(dueOnHost, f.voidAt)
+		dueHere = journal.Later(dueHere, f.since)
+		dueOnHost = journal.Later(dueOnHost, f.voidAt)
 		alone = alone && (own.protection != nil || f.protection == nil)
 	}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -61,13 +62,13 @@ func unneededFrom(o *op.Op) (time.Time, bool) {
 	case s.Keyless && launchIsOver(o):
 		return o.Since, true
 	case s.Keyless:
-		return later(s.At.Add(job.KeylessLifetime), o.Since).Add(tokenGrace), true
+		return journal.Later(s.At.Add(job.KeylessLifetime), o.Since).Add(tokenGrace), true
 	default:
 		u, err := signedop.Parse(s.Envelope)
 		if err != nil {
 			return time.Time{}, false
 		}
-		return later(u.UnverifiedDocument().ExpiresAt, o.Since).Add(tokenGrace), true
+		return journal.Later(u.UnverifiedDocument().ExpiresAt, o.Since).Add(tokenGrace), true
 	}
 }
 
@@ -86,13 +87,6 @@ func destroyedFromBin(o *op.Op) bool {
 func launchIsOver(o *op.Op) bool {
 	rejected := o.Failed != nil && o.Failed.Kind == op.KindRejected
 	return o.Running != nil || rejected
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // A tokenSweep removes credentials that are no longer needed.
@@ -273,11 +267,11 @@ func (s *tokenSweep) removableFrom(
 	}
 
 	if known && !(o.Started.Keyless && launchIsOver(&o)) {
-		from = later(from, noted)
+		from = journal.Later(from, noted)
 		if k.Ends.IsZero() {
 			return time.Time{}, false, nil // people have removed its expiry
 		}
-		from = later(from, k.Ends.Add(tokenGrace))
+		from = journal.Later(from, k.Ends.Add(tokenGrace))
 	}
 	return from, known, nil
 }

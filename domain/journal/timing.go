@@ -23,6 +23,14 @@ func Age(now, since time.Time) time.Duration {
 	return max(age, byWall)
 }
 
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
 // Intervals are the timeouts and backoffs of jobs.
 type Intervals struct {
 	// AppendRetry is the first pause before an append of unknown outcome is

@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -110,9 +111,9 @@ func (k *Keys) after(e eventstore.Recorded) (*Keys, error) {
 	for fingerprint, was := range k.current {
 		switch {
 		case reached(was.lostAt, loaded.At):
-			next.lost[was.Person] = later(next.lost[was.Person], was.lostAt)
+			next.lost[was.Person] = journal.Later(next.lost[was.Person], was.lostAt)
 		case next.current[fingerprint].Person != was.Person:
-			next.lost[was.Person] = later(next.lost[was.Person], loaded.At)
+			next.lost[was.Person] = journal.Later(next.lost[was.Person], loaded.At)
 		}
 	}
 	return next, nil
@@ -130,16 +131,9 @@ func (k *Keys) add(key, was Key, at time.Time) {
 		key.lostAt = was.lostAt
 	default:
 		// People date a revocation back to when the device was lost. Sessions that began after that must end, too.
-		key.lostAt = later(key.revokedAt, at)
+		key.lostAt = journal.Later(key.revokedAt, at)
 	}
 	k.current[key.Fingerprint] = key
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 func parseKey(person string, listed gate.Key) (Key, error) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/internal/wait"
 )
 
@@ -60,7 +61,7 @@ func (cl *Cluster) FollowStarts(ctx context.Context) (map[int]time.Time, error) 
 		}
 		failed = append(failed, cl.followStarts(ctx, node, func(n *nodeStarts) {
 			for vmid, s := range n.started {
-				all[vmid] = later(all[vmid], s.at)
+				all[vmid] = journal.Later(all[vmid], s.at)
 			}
 		}))
 	}
@@ -112,7 +113,7 @@ func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) e
 	latest := func(second int64) time.Time {
 		at := here.Add(time.Unix(second+1, 0).Sub(there))
 		if joins {
-			at = later(at, n.read) // the last read didn't show it, even if the node's clock was set since
+			at = journal.Later(at, n.read) // the last read didn't show it, even if the node's clock was set since
 		}
 		if at.After(seen) {
 			return seen
@@ -142,7 +143,7 @@ func (cl *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) e
 	if !joins {
 		// On the first read, a short history shows that it was never truncated.
 		if n.last != "" || len(rows) >= rowsKept || size >= bytesKept {
-			n.from = later(n.from, oldest)
+			n.from = journal.Later(n.from, oldest)
 		}
 		n.last = ""
 	}
@@ -161,7 +162,7 @@ func (n *nodeStarts) note(upid string, latest func(second int64) time.Time, ende
 	case err != nil:
 	case strings.HasSuffix(u.Type, "migrate"):
 		// A migration moves the guest at its end, which can be hours after its start.
-		n.moved[vmid] = later(n.moved[vmid], ended)
+		n.moved[vmid] = journal.Later(n.moved[vmid], ended)
 	case !n.running[upid] && at.After(n.started[vmid].at):
 		n.started[vmid] = start{upid, at, time.Unix(int64(u.Start), 0)}
 	}
@@ -195,11 +196,4 @@ func (cl *Cluster) tasksAbove(ctx context.Context, node, last string) (rows []Ta
 		}
 	}
 	return rows, false, nil
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -97,7 +98,7 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			continue
 		case before.outdated && now.Sub(before.EndAt) < rememberRefusal:
 			// People were deciding, so the standing orders that they knew don't take over. An older decline still counts.
-			p.askedAt, overtaken = later(p.askedAt, before.askedAt), true
+			p.askedAt, overtaken = journal.Later(p.askedAt, before.askedAt), true
 			continue
 		case call.by.Page && d.isAbandoned(before, now):
 			continue // people look for their click at the top of the list of tasks
@@ -105,7 +106,7 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 			overtaken = overtaken || !before.untried
 			if before.isWithPeople(now) {
 				// Changing a call's options must not bypass the approvers through a standing order that they already knew.
-				p.askedAt = later(p.askedAt, before.askedAt)
+				p.askedAt = journal.Later(p.askedAt, before.askedAt)
 			}
 			continue
 		case before.untried:
@@ -116,7 +117,7 @@ func (d *Desk) findPrecedent(ctx context.Context, call opCall, h *client.History
 
 		if before.isWithPeople(now) {
 			p.refusal = call.refusalAfter(before, now)
-			p.askedAt = later(p.askedAt, before.askedAt)
+			p.askedAt = journal.Later(p.askedAt, before.askedAt)
 		}
 		if before.canBeJoined(now) && (before.Phase != Ended || !overtaken) {
 			p.offer(before)
@@ -176,8 +177,6 @@ func (d *Desk) followsDeclinedStop(ctx context.Context, call opCall, h *client.H
 		return err != nil || p.task.declined
 	})
 }
-
-func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
 
 // offer lets the call join a task, unless a newer one was offered.
 func (p *precedent) offer(t Task) {

@@ -59,7 +59,7 @@ func (d *Desk) schedule(pending pendingCall) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := d.pending[pending.order.Nonce]
-	pending.polledAt, pending.waited = later(pending.polledAt, before.polledAt), max(pending.waited, before.waited)
+	pending.polledAt, pending.waited = journal.Later(pending.polledAt, before.polledAt), max(pending.waited, before.waited)
 	d.pending[pending.order.Nonce] = pending
 }
 

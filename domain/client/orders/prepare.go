@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -219,7 +220,7 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 		return nil
 	}
 
-	call.askedAt = later(call.askedAt, task.askedAt)
+	call.askedAt = journal.Later(call.askedAt, task.askedAt)
 	if o.Intent.Class == op.SnapshotDelete { // for a rotation
 		ctx = host.HandOn(ctx, call.look)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -55,7 +56,7 @@ func recycledAt(o *client.Order, in *request.Streams, s request.Status) time.Tim
 	if s.RecycledAt.IsZero() || in.Request.Order.AtOnce || keptOnEntry {
 		return time.Time{}
 	}
-	return later(s.RecycledAt, o.At) // it may have been there already
+	return journal.Later(s.RecycledAt, o.At) // it may have been there already
 }
 
 // endTime returns when an order ended. A stranded one has no end, so its last change counts.
