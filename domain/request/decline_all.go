@@ -25,11 +25,10 @@ type sweep struct {
 	reason string
 	waits  bool // the guest waits, so its keep bars every order that isn't under way
 
-	stopped map[op.Nonce]bool  // the orders that could still run, and now can't
-	running map[op.Nonce]error // why the order of a waiting volume wasn't stopped at once: see awaitAttempts
+	stopped map[op.Nonce]bool // the orders that could still run, and now can't
 
 	declined Request // one of the orders, if there were any
-	failed   error   // the first
+	failed   error   // the first, unless another one came too late
 	unlisted error   // why orders that can run again may be left
 }
 
@@ -176,28 +175,18 @@ func (d *Desk) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([
 }
 
 func (s *sweep) declineEach(ctx context.Context, nonces []op.Nonce) {
-	// The host is asked about waiting volumes later: the guest's other orders come first.
-	by := s.by
-	by.RecordOnly = true
-
 	for _, n := range nonces {
-		if err := s.decline(ctx, by, n); !isCorrupt(err) { // such an order can't run
+		switch err := s.decline(ctx, n); {
+		case isCorrupt(err): // such an order can't run
+		case isTooLate(err) && !isTooLate(s.failed): // no other error may hide that an op is taking data
+			s.failed = err
+		default:
 			s.failed = cmp.Or(s.failed, err)
 		}
 	}
 }
 
-// awaitAttempts repeats the declines that came too late for a waiting volume, and now waits for their attempts, as Withdraw does.
-func (s *sweep) awaitAttempts(ctx context.Context) {
-	for n, tooLate := range s.running {
-		_ = s.decline(ctx, s.by, n) // unless this stops the order, the first answer stands
-		if !s.stopped[n] {
-			s.failed = tooLate
-		}
-	}
-}
-
-func (s *sweep) decline(ctx context.Context, by Caller, n op.Nonce) error {
+func (s *sweep) decline(ctx context.Context, n op.Nonce) error {
 	order, err := s.desk.Status(ctx, Caller{ReadsAll: true}, n)
 	if err != nil {
 		return err
@@ -209,11 +198,13 @@ func (s *sweep) decline(ctx context.Context, by Caller, n op.Nonce) error {
 		return nil
 	}
 
+	// A sweep never waits for the host, or one order would delay the others, and the keep itself. So a running attempt is too late
+	// for it, even if that is about to fail. finishDeclined asks the host afterwards.
+	by := s.by
+	by.RecordOnly = true
+
 	declined, err := s.desk.withdrawOne(ctx, by, n, s.reason)
 	switch {
-	case isTooLate(err) && order.Guest != "" && by.RecordOnly && !s.by.RecordOnly:
-		s.running[n] = err
-		return nil
 	case isForbidden(err) && s.desk.hasExpiredSinceFailure(ctx, n):
 		return nil
 	case err != nil:

@@ -14,9 +14,7 @@ import (
 // is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
 // since. If the guest doesn't wait, Keep declines the orders that could take its data, and returns one of them.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
-	s := &sweep{desk: d, by: by, vmid: guest.VMID, reason: cmp.Or(reason, NoReason)}
-	s.stopped, s.running = make(map[op.Nonce]bool), make(map[op.Nonce]error)
-
+	s := &sweep{desk: d, by: by, vmid: guest.VMID, reason: cmp.Or(reason, NoReason), stopped: make(map[op.Nonce]bool)}
 	r, err := d.keep(ctx, s, guest)
 	r.StoppedOrders = len(s.stopped)
 	return r, undecidedKeep(err)
@@ -59,7 +57,6 @@ func (d *Desk) keep(ctx context.Context, s *sweep, guest op.Guest) (Request, err
 
 	s.waits = g.State.Active()
 	s.run(ctx) // first, as an op would make the keep wait
-	s.awaitAttempts(ctx)
 
 	open := s.openRequests()
 	kept, err := d.keepWaiting(ctx, epoch, s.by, guest, g, s.reason)

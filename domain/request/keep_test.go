@@ -2,6 +2,7 @@ package request_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -382,20 +383,25 @@ func TestKeepDescribesGuestThatEntersBinMeanwhile(t *testing.T) {
 	})
 }
 
-func TestKeepAwaitsAttemptOnWaitingVolumeUnlessRecordOnly(t *testing.T) {
-	for _, recordOnly := range []bool{false, true} {
+func TestOnlyAPlainDeclineAwaitsTheAttemptOnAWaitingVolume(t *testing.T) {
+	for _, c := range []struct{ keeps, recordOnly, tooLate bool }{{}, {recordOnly: true, tooLate: true}, {keeps: true, tooLate: true}} {
 		inBinWorld(t, func(t *testing.T, w *world) {
 			w.allowAtOnce()
 			spec := deleteVolume(spareDisk)
 			spec.In = aDay
-			w.approveBoth(w.make(agent, spec))
+			r := w.approveBoth(w.make(agent, spec))
 
 			by := desk
-			by.RecordOnly = recordOnly
+			by.RecordOnly = c.recordOnly
+			sayNo := func() (request.Request, error) { return w.desk.Withdraw(t.Context(), by, r.Nonce, "we need it") }
+			if c.keeps {
+				sayNo = func() (request.Request, error) { return w.desk.Keep(t.Context(), by, guest105, "we need it") }
+			}
+
 			answer := make(chan error, 1)
 			w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 				go func() {
-					_, err := w.desk.Keep(t.Context(), by, guest105, "we need it")
+					_, err := sayNo()
 					answer <- err
 				}()
 				_ = clocktest.Clock{}.Wait(t.Context(), 2*time.Second)
@@ -403,9 +409,35 @@ func TestKeepAwaitsAttemptOnWaitingVolumeUnlessRecordOnly(t *testing.T) {
 			}
 			w.passHours(27)
 
-			if err := <-answer; (err != nil) != recordOnly {
-				t.Errorf("record only: %t: got %v", recordOnly, err)
+			if err := <-answer; (err != nil) != c.tooLate || (err != nil && !strings.Contains(err.Error(), "too late")) {
+				t.Errorf("%+v: got %v", c, err)
 			}
 		})
 	}
+}
+
+func TestKeepSaysTooLateEvenIfItMayNotDeclineAnotherOrder(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		for disk := 2; disk < 10; disk++ { // one of them comes first
+			others := deleteVolume(fmt.Sprint("local-lvm:vm-105-disk-", disk))
+			others.In = 5 * aDay
+			w.make(desk, others)
+		}
+		spec := deleteVolume(spareDisk)
+		spec.In = aDay
+		w.approveBoth(w.make(agent, spec))
+
+		answer := make(chan error, 1)
+		w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
+			_, err := w.desk.Keep(t.Context(), agent, guest105, "we need it")
+			answer <- err
+			return "", host.Definite(errors.New("storage is locked"))
+		}
+		w.passHours(27)
+
+		if err := <-answer; err == nil || !strings.Contains(err.Error(), "too late") {
+			t.Errorf("got %v, want to hear that an op has begun", err)
+		}
+	})
 }
