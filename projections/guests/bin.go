@@ -22,7 +22,8 @@ type Bin struct {
 	ledger journal.Ledger
 	now    func() time.Time
 
-	begun atomic.Uint64 // counts the updates
+	begun  atomic.Uint64             // counts the updates
+	outage atomic.Pointer[lastKnown] // nil unless the last update couldn't read the ledger
 
 	mu     sync.Mutex
 	guests map[int]*bin.Guest // replaced, never changed; nil until the view was read
@@ -31,6 +32,12 @@ type Bin struct {
 	failed error // of the last update
 	// failedFast means that the last update didn't wait for the ledger (eventstore.FailFast), so the next one may well succeed.
 	failedFast bool
+}
+
+// lastKnown is the answer during an outage.
+type lastKnown struct {
+	guests map[int]*bin.Guest
+	err    error
 }
 
 // An update holds up all callers. So it has a timeout, and there is a pause after a failure.
@@ -64,7 +71,11 @@ func (b *Bin) Current(ctx context.Context) (map[int]*bin.Guest, error) {
 // read returns the guests, and the error of the last update. That error is news once for each pause.
 func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, isNews bool, _ error) {
 	begun := b.begun.Load()
-	b.mu.Lock()
+	if last := b.outage.Load(); last == nil || !eventstore.FailsFast(ctx) {
+		b.mu.Lock()
+	} else if !b.mu.TryLock() { // another caller is waiting for the ledger
+		return last.guests, false, last.err
+	}
 	defer b.mu.Unlock()
 
 	// An update that began while this call waited has read all that was recorded before the call.
@@ -82,10 +93,14 @@ func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, isNews bool, _ er
 	_, isBuilding := errors.AsType[*projections.BehindError](b.failed)
 	isOutage := b.failed != nil && !isBuilding
 	b.failedFast = isOutage && eventstore.FailsFast(ctx) && ctx.Err() == nil
-	switch {
-	case !isOutage:
+	if !isOutage {
+		b.outage.Store(nil)
 		b.tryAt = time.Time{}
-	case !inPause || !b.failedFast:
+		return b.guests, true, b.failed
+	}
+
+	b.outage.Store(&lastKnown{b.guests, b.failed})
+	if !inPause || !b.failedFast {
 		b.tryAt = b.now().Add(updatePause)
 	}
 	return b.guests, !inPause, b.failed

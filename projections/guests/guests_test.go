@@ -24,9 +24,10 @@ import (
 type ledger struct {
 	*storetest.Memory
 
-	t     *testing.T
-	down  error
-	reads int
+	t      *testing.T
+	down   error
+	reads  int
+	onRead func()
 }
 
 func newLedger(t *testing.T) *ledger {
@@ -35,6 +36,9 @@ func newLedger(t *testing.T) *ledger {
 }
 
 func (l *ledger) ReadAll(ctx context.Context, after eventstore.Cursor, f eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
+	if l.onRead != nil {
+		l.onRead()
+	}
 	if l.reads++; l.down != nil {
 		return func(yield func(eventstore.Recorded, error) bool) { yield(eventstore.Recorded{}, l.down) }
 	}
@@ -222,6 +226,11 @@ func TestBinDoesNotCacheFailureOfCallerThatFailsFast(t *testing.T) {
 	}
 
 	l.down = nil
+	l.onRead = func() { // this would deadlock if it waited for the update
+		if _, err := b.Current(hasty); err == nil {
+			t.Error("during another caller's update: got no error")
+		}
+	}
 	if got, err := b.Current(t.Context()); err != nil || got[100].State != bin.StateLeaving {
 		t.Errorf("right after the blip: got %v, %v; want the keep", got, err)
 	}
