@@ -19,7 +19,7 @@ import (
 
 // Before a volume is removed, the configurations of all guests are read, because any of them
 // may refer to it. In a large cluster that takes seconds, so searches share the
-// reads. A search says how old a read may be, and never gets one that failed.
+// reads. A search says how old a read may be, and a read that failed isn't kept.
 
 // A Mention is something that a guest's configuration refers to: a volume, a device, a folder or a network interface.
 type Mention struct{ Key, Value string }
