@@ -33,16 +33,13 @@ func (*fakeDesk) Preview(context.Context, *gate.Policy) ([]request.StatusChange,
 	return nil, nil
 }
 
-// A plainLedger was never restored, and has no view with the statuses of ended orders.
-type plainLedger struct{}
+func (*fakeDesk) Stored(context.Context, []op.Nonce) map[op.Nonce]request.Ended { return nil }
 
-func (plainLedger) Stored(context.Context, []op.Nonce) map[op.Nonce]request.Ended { return nil }
+func (*fakeDesk) RestoredAt() time.Time { return time.Time{} }
 
-func (plainLedger) RestoredAt() time.Time { return time.Time{} }
+func (*fakeDesk) MayHaveRun(context.Context, op.Nonce, string) (bool, error) { return false, nil }
 
-func (plainLedger) MayHaveRun(context.Context, op.Nonce, string) (bool, error) { return false, nil }
-
-func (plainLedger) CorrectAnswer(_ context.Context, a job.Answer, _ op.Nonce, _ string) job.Answer {
+func (*fakeDesk) CorrectAnswer(_ context.Context, a job.Answer, _ op.Nonce, _ string) job.Answer {
 	return a
 }
 

@@ -22,8 +22,6 @@ import (
 
 // A fakeDesk returns the answer it holds, and records its calls.
 type fakeDesk struct {
-	plainLedger
-
 	answer request.Request
 	err    error
 	next   string

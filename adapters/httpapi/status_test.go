@@ -78,15 +78,18 @@ func TestRequestsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
 	wantStatus(t, s.do(get("/v1/requests?state=open")), 503)
 }
 
-// slowOrders have one spent nonce, whose status takes a minute to read.
-type slowOrders struct{ plainLedger }
+// oneKey lists one spent nonce.
+type oneKey struct{}
 
-func (slowOrders) List(context.Context, string, eventstore.Position, int) (appliedkeys.Page, error) {
+func (oneKey) List(context.Context, string, eventstore.Position, int) (appliedkeys.Page, error) {
 	spent := appliedkeys.Entry{Nonce: viewtest.Nonce(1), State: op.StateSucceeded}
 	return appliedkeys.Page{Entries: []appliedkeys.Entry{spent}, Lag: projections.Lag{CaughtUp: true}}, nil
 }
 
-func (slowOrders) Status(ctx context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
+// A slowDesk takes a minute to read a status.
+type slowDesk struct{ requests.Desk }
+
+func (slowDesk) Status(ctx context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
 	clocktest.Pass(time.Minute)
 	return request.Status{Nonce: n, Phase: request.PhaseEnded}, ctx.Err()
 }
@@ -96,8 +99,7 @@ func TestListsOfReplayedLedgerWaitForEveryStatus(t *testing.T) {
 	for _, replayed := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, func(c *httpapi.Config) {
-				c.Ops.Applied, c.Ops.Orders, c.Ops.Replayed = slowOrders{}, slowOrders{}, replayed
-				c.Requests = emptyDesk{c.Requests} // which has no statuses of its own
+				c.Ops.Applied, c.Requests, c.Ops.Replayed = oneKey{}, slowDesk{c.Requests}, replayed
 			})
 			if body := s.do(get("/v1/applied")).Body.String(); strings.Contains(body, route.LacksStatus) == replayed {
 				t.Errorf("replayed %t: got %s", replayed, body)

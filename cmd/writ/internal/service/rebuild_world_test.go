@@ -316,7 +316,6 @@ func TestKeepDuringBuildWorksOrNamesTheView(t *testing.T) {
 		{"requests", "105 911", true},
 		{"status", "100", false}, // which doesn't wait, so its failed orders count
 		{"guests", "target", false},
-		{"guests", "100", false},
 		{"recoveryqueue", "100", false}, // which doesn't wait, so its ops in flight count
 	} {
 		t.Run(c.view+"/"+c.guests, func(t *testing.T) {
@@ -429,4 +428,19 @@ func TestApprovalOnlyWaitsForTheViewThatAKeepNeeds(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The guest's own stream shows that it doesn't wait.
+func TestKeepByNumberNeedsNoViewOfGuests(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		w.Remove(105)
+		w.Remove(911)
+		restartWithout(w, "guests", nil)
+
+		code, out := writtest.Run(t, approvals.Commands, "keep", "--url", w.Service.URL, "100")
+		if code != 1 || !strings.Contains(out, "isn't in the recycle bin") {
+			t.Errorf("got %d and\n%s", code, out)
+		}
+	})
 }
