@@ -56,6 +56,9 @@ Exit codes:
 			if s.Problem != nil {
 				s.Code = apiclient.ExitCodeOfVoid(s.Problem)
 			}
+			if s.Problem != nil && s.Problem.Reason == apiclient.TooOld {
+				s.Problem.Detail += ". Nothing was voided, so the writ may still run"
+			}
 			return a.showSettlement(s)
 		},
 	}
