@@ -38,6 +38,7 @@ type opRequest struct {
 	kept      int          // the step at which people learned that it is withdrawn
 	ended     bool         // on record
 	lost      bool         // people have restored an older ledger, which doesn't have it
+	lostWait  bool         // such a ledger lacks that it became its guest's order
 	byTool    bool
 	inUse     bool      // people started its guest while it was being made
 	began     int       // the step at which its guest's wait began on record
@@ -490,7 +491,9 @@ func (r *requests) due(by time.Time) []*opRequest {
 			o.audience != s.audience || o.doc.ExpiresAt.Before(by) {
 			return true
 		}
-		if s.settledMarking(o.doc.SetAside) {
+		// A request that was made at the same time can have become the guest's order, with a stay of its own.
+		present := r.of(r.stateOf(o.vmid).request)
+		if s.settledMarking(o.doc.SetAside) || (present != nil && present.guest == g && s.settledMarking(present.doc.SetAside)) {
 			return true
 		}
 		// What people did after the first request of a stay can keep the guest.

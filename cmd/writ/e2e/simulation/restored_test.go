@@ -49,11 +49,20 @@ func (r *requests) restoreBeforeKeep(stream string, revision uint64) {
 // restartOnFirstEvents restarts all instances on a copy with the first events of the ledger.
 func (r *requests) restartOnFirstEvents(records int) *copyOf {
 	s, ledger := r.sim, r.sim.newest()
+	isOrder := func(o *opRequest) bool { return r.stateOf(o.vmid).request == o.nonce }
+	var orders []*opRequest
 	for _, o := range r.all {
+		if isOrder(o) {
+			orders = append(orders, o)
+		}
 		// Each request counts as lost, until the copy's events are recorded again.
 		o.lost, o.ended, o.binding = true, false, false
 	}
 	next := r.addCopy(func() *copyOf { return ledger.branch(len(s.copies), records) })
+	for _, o := range orders {
+		o.lostWait = o.lostWait || !isOrder(o)
+	}
+
 	s.figures.Events["ledgers copied"]++
 	s.tell("the ledger is restored with", strconv.Itoa(records), "of", strconv.Itoa(ledger.records), "events")
 	r.keepAwake()
@@ -64,7 +73,7 @@ func (r *requests) restartOnFirstEvents(records int) *copyOf {
 // hasLostRemoval reports whether the restored ledger doesn't know why a guest is in the recycle bin. The guest stays there, and
 // isn't listed.
 func (r *requests) hasLostRemoval(g *guestRecord) bool {
-	return slices.ContainsFunc(r.all, func(o *opRequest) bool { return o.lost && o.guest == g && o.doc.SetAside != "" })
+	return slices.ContainsFunc(r.all, func(o *opRequest) bool { return (o.lost || o.lostWait) && o.guest == g && o.doc.SetAside != "" })
 }
 
 // useLedgerOfOldVersion replaces the ledger by one as version 7bebeb9 leaves it: guests wait, but have no streams, and keeps
