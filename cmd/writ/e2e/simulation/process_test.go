@@ -60,9 +60,10 @@ type process struct {
 	pausedUntil, storeCut, hostCut time.Time
 	busy                           bool // it is enforcing its policy
 	leaving                        bool
-	stoppedAt                      time.Time // by its clock
-	stopStep                       int
-	heard                          uint64 // the newest epoch that it knows
+	heldAt                         time.Time // see holdClock
+	heldStep                       int
+	termOver                       <-chan struct{} // nil unless it has led since the clock was last held
+	heard                          uint64          // the newest epoch that it knows
 	launched                       map[string]bool
 	drawn, secrets                 uint64
 	endViews                       context.CancelFunc
@@ -93,11 +94,23 @@ func (p *process) away(k callKind, now time.Time) error {
 
 // Now returns the time by the machine's clock, which may be wrong.
 func (p *process) Now() time.Time {
-	// A stop wakes several goroutines, and package context does that in a random order. So they all get the same time.
-	if !p.stoppedAt.IsZero() && p.sim.step == p.stopStep {
-		return p.stoppedAt
+	select {
+	case <-p.termOver:
+		p.holdClock()
+	default:
+	}
+
+	if !p.heldAt.IsZero() && p.sim.step == p.heldStep {
+		return p.heldAt
 	}
 	return p.clock().Round(0).Add(p.skew)
+}
+
+// holdClock gives all reads in this step the same time. A stop and the end of a term wake several goroutines, and package context does
+// that in a random order.
+func (p *process) holdClock() {
+	p.termOver = nil
+	p.heldAt, p.heldStep = p.Now(), p.sim.step
 }
 
 // Wait is sometimes late for what happens every second.
@@ -150,7 +163,7 @@ func (s *sim) rise(i *instance) {
 			FindTries: 5, LookTries: 3, Poll: time.Second, PollMax: 15 * time.Second,
 			StaleLook: 10 * time.Second, StaleSurvey: 30 * time.Second, LiftFence: heldNoLonger,
 		},
-		OnLead:            func(ctx context.Context) error { return p.enforce(ctx) },
+		OnLead:            p.onLead,
 		RollbackDetection: guard,
 		Pending:           p.pending,
 	}
@@ -183,6 +196,11 @@ func (s *sim) rise(i *instance) {
 	i.up, i.coming = p, false
 	s.processes++
 	s.tell(p.name, "begins")
+}
+
+func (p *process) onLead(term context.Context) error {
+	p.termOver = term.Done()
+	return p.enforce(term)
 }
 
 // enforce enforces the present policy.
@@ -329,7 +347,7 @@ func (s *sim) kill(p *process) {
 func (s *sim) leave(i *instance, then func()) {
 	p := i.up
 	p.leaving = true
-	p.stoppedAt, p.stopStep = p.Now(), s.step
+	p.holdClock()
 	s.tell(p.name, "is stopped")
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	ended := make(chan struct{})
