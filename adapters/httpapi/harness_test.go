@@ -191,8 +191,8 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},
 			Refusals: func(context.Context, ops.RefusalQuery) (ops.RefusalList, error) { return ops.RefusalList{}, nil },
-			GuestRecord: func(_ context.Context, guest string) (*audit.GuestRecord, error) {
-				return audit.NewGuestRecord(guest), nil
+			FindGuests: func(_ context.Context, q audit.GuestQuery) (*audit.GuestRecord, error) {
+				return audit.NewGuestRecord(q.Guest), nil
 			},
 			Guests: func(context.Context) ([]ops.Guest, error) {
 				return []ops.Guest{

@@ -51,9 +51,6 @@ func (*fakeStatus) StoredLateCalls(context.Context) ([]outside.LateCall, error) 
 
 func (*fakeStatus) WithPrefix(context.Context, string) ([]op.Nonce, error) { return nil, nil }
 
-func (f *fakeStatus) WaitFor(context.Context, eventstore.Position) error {
-	return errors.ErrUnsupported
-}
 func (f *fakeStatus) Lag() projections.Lag { return f.page.Lag }
 
 // runStatus keeps a view of all ops until the test ends.

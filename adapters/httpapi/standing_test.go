@@ -28,7 +28,7 @@ func (d *fakeStanding) called(what ...string) (standing.Shown, error) {
 	return d.answer, d.err
 }
 
-func (d *fakeStanding) Add(_ context.Context, by string, envelope []byte) (standing.Shown, error) {
+func (d *fakeStanding) Add(_ context.Context, by, _ string, envelope []byte) (standing.Shown, error) {
 	return d.called("add", by, string(envelope))
 }
 

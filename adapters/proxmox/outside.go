@@ -42,7 +42,7 @@ func (h *Host) PresentGuests(ctx context.Context) ([]outside.Guest, error) {
 
 // IsVMIDTaken implements outside.Host.
 func (h *Host) IsVMIDTaken(ctx context.Context, vmid int) (bool, error) {
-	status, err := h.VMIDStatus(ctx, vmid)
+	status, err := h.VMIDStatus(ctx, "", vmid)
 	if err == nil && !status.Quorate {
 		err = errors.New("no node of a quorate cluster can say whether a guest still exists")
 	}

@@ -52,8 +52,6 @@ type Attempt struct {
 	OnLeaving func() error
 	// BeforeSend, if set, runs when the Delegate calls Handover.Send. After an error, nothing is sent. Launch waits for it to return.
 	BeforeSend func(context.Context) error
-	// Sender is only used without a Delegate.
-	Sender Sender
 }
 
 // OrderedAt returns Attempt.OrderedAt for a document. A program orders right before its op runs.

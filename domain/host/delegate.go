@@ -40,16 +40,3 @@ func (h Handover) Redact(text string) string {
 	}
 	return strings.ReplaceAll(text, h.Secret, "[redacted]")
 }
-
-// Delegate returns a Delegate that passes s the requests that come with a secret, and sends the others itself. It is nil if s is.
-func (s Sender) Delegate() Delegate {
-	if s == nil {
-		return nil
-	}
-	return func(ctx context.Context, h Handover) (string, error) {
-		if h.Secret == "" {
-			return h.Send(ctx)
-		}
-		return s(ctx, h.Announced, h.URL, h.Secret)
-	}
-}

@@ -64,7 +64,7 @@ func (w *world) addOrder(changes ...func(*signedop.StandingOrder)) signedop.Stan
 	}
 	raw, err := signedop.SealStandingOrder(s, signer("alice"), signer("bob"))
 	if err == nil {
-		_, err = w.standing.Add(w.t.Context(), "desk", raw)
+		_, err = w.standing.Add(w.t.Context(), "desk", "", raw)
 	}
 	if err != nil {
 		w.t.Fatalf("add a standing order: %v", err)

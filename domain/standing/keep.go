@@ -19,14 +19,9 @@ const (
 	ReasonConflict  = "nonce-reused"
 )
 
-// Add records a signed standing order. It may be repeated.
-func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, error) {
-	return d.AddAs(ctx, by, "", envelope)
-}
-
-// AddAs is Add for a caller that acts for a known person. If the order's role demands a second person, the known one can't be its
-// only signer.
-func (d *Desk) AddAs(ctx context.Context, by, person string, envelope []byte) (Shown, error) {
+// Add records a signed standing order. It may be repeated. Person is whom the caller acts for, if that is known. If the order's role
+// demands a second person, that one can't be its only signer.
+func (d *Desk) Add(ctx context.Context, by, person string, envelope []byte) (Shown, error) {
 	epoch, err := d.checkAccepting()
 	if err != nil {
 		return Shown{}, err

@@ -39,7 +39,7 @@ func in(t *testing.T, test func(*site), change ...func(*signedop.StandingOrder))
 		s := &site{World: w, Service: w.Start("node-a", 0), t: t, order: w.Order(change...)}
 		defer func() { s.Stop() }()
 		<-s.Engine.Ready()
-		if _, err := s.Desk.Add(context.Background(), "laptop", standingtest.Sign(t, s.order)); err != nil {
+		if _, err := s.Desk.Add(context.Background(), "laptop", "", standingtest.Sign(t, s.order)); err != nil {
 			t.Fatalf("add the standing order: %v", err)
 		}
 		test(s)
@@ -219,7 +219,7 @@ func TestVoidFreezeAndPolicyApplyAtOnce(t *testing.T) {
 			t.Fatalf("void: %+v, %v", shown, err)
 		}
 		s.want(b, 0, "revoked by desk")
-		if _, err := s.Desk.Add(context.Background(), "laptop", standingtest.Sign(t, s.order)); err == nil {
+		if _, err := s.Desk.Add(context.Background(), "laptop", "", standingtest.Sign(t, s.order)); err == nil {
 			t.Error("an order that was taken back can be added again")
 		}
 	})

@@ -174,7 +174,7 @@ func install(t *testing.T, d draft) *installation {
 	for i := range 4 {
 		if in.now = today.AddDate(0, 0, i-6); pick(d, fmt.Sprint("order", i), true, true, false) {
 			order := d.order(i)
-			sure(in.desk.Add(ctx, "alice", sure(signedop.SealStandingOrder(order, signersOf("alice bob carol")...))))
+			sure(in.desk.Add(ctx, "alice", "", sure(signedop.SealStandingOrder(order, signersOf("alice bob carol")...))))
 			if after := pick(d, fmt.Sprint("order", i, " void"), 0, 0, 0, time.Hour, 2*day+time.Hour); after > 0 {
 				in.now = in.now.Add(after)
 				sure(in.desk.Void(ctx, "alice", order.Nonce, "done"))

@@ -108,7 +108,7 @@ func TestVerifyFindsMistakesAboutForgottenUses(t *testing.T) {
 		}
 		destroy(106)
 		clocktest.Pass(25 * time.Hour)
-		if _, err := f.s.Desk.Add(t.Context(), "laptop", standingtest.Sign(t, f.Order(func(*signedop.StandingOrder) {}))); err != nil {
+		if _, err := f.s.Desk.Add(t.Context(), "laptop", "", standingtest.Sign(t, f.Order(func(*signedop.StandingOrder) {}))); err != nil {
 			t.Fatal(err)
 		}
 		destroy(107)

@@ -89,7 +89,7 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 				}
 				order := f.Order(func(s *signedop.StandingOrder) { s.Kept = []signedop.GuestIdentity{guest} })
 				c.play(scene{order: &order, keep: func() { f.keep(destroy.Intent.Target) }, add: func() {
-					if _, err := f.s.Desk.Add(t.Context(), "laptop", standingtest.Sign(t, order)); err != nil {
+					if _, err := f.s.Desk.Add(t.Context(), "laptop", "", standingtest.Sign(t, order)); err != nil {
 						t.Fatal(err)
 					}
 				}})

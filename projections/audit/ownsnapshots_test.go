@@ -39,7 +39,7 @@ func TestAuditChecksThatASnapshotWasCovered(t *testing.T) {
 				f.order = f.Order(func(s *signedop.StandingOrder) {
 					s.Classes, s.Only = []op.Class{op.SnapshotDelete}, signedop.Only{OwnSnapshots: c.names == nil, Snapshots: c.names}
 				})
-				if _, err := f.s.Desk.Add(t.Context(), "laptop", standingtest.Sign(t, f.order)); err != nil {
+				if _, err := f.s.Desk.Add(t.Context(), "laptop", "", standingtest.Sign(t, f.order)); err != nil {
 					t.Fatal(err)
 				}
 				f.count(func(d *signedop.Document, u *standing.Used) {

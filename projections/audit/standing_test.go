@@ -56,7 +56,7 @@ func newIntruder(t *testing.T, w *standingtest.World) *intruder {
 	})
 	f.s = f.Start("node-a", 0)
 	<-f.s.Engine.Ready()
-	if _, err := f.s.Desk.Add(context.Background(), "laptop", standingtest.Sign(t, f.order)); err != nil {
+	if _, err := f.s.Desk.Add(context.Background(), "laptop", "", standingtest.Sign(t, f.order)); err != nil {
 		t.Fatal(err)
 	}
 	own, err := f.Make(f.s, 105)
@@ -280,7 +280,7 @@ func TestWhyNamesTheStandingOrder(t *testing.T) {
 		s := w.Start("node-a", 0)
 		defer s.Stop()
 		<-s.Engine.Ready()
-		if _, err := s.Desk.Add(context.Background(), "laptop", standingtest.Sign(t, w.Order())); err != nil {
+		if _, err := s.Desk.Add(context.Background(), "laptop", "", standingtest.Sign(t, w.Order())); err != nil {
 			t.Fatal(err)
 		}
 		own, err := w.Make(s, 105)

@@ -21,7 +21,7 @@ const forgedStay = op.Nonce("bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb")
 func (f *intruder) addWithUndo() {
 	f.t.Helper()
 	f.order = f.Order(func(s *signedop.StandingOrder) { s.Undo = "1d" })
-	if _, err := f.s.Desk.Add(context.Background(), "laptop", standingtest.Sign(f.t, f.order)); err != nil {
+	if _, err := f.s.Desk.Add(context.Background(), "laptop", "", standingtest.Sign(f.t, f.order)); err != nil {
 		f.t.Fatal(err)
 	}
 }

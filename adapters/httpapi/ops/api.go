@@ -45,9 +45,7 @@ type Config struct {
 	Replayed bool
 	// Changes lists the changes that passed the gateway; nil disables the list.
 	Changes Changes
-	// GuestRecord returns what the ledger has about the guests with a name or VMID; their stories need it, or FindGuests.
-	GuestRecord func(ctx context.Context, guest string) (*audit.GuestRecord, error)
-	// FindGuests returns a part of that record, and is preferred to GuestRecord.
+	// FindGuests returns what the ledger has about the guests with a name or VMID; nil disables their stories.
 	FindGuests func(ctx context.Context, q audit.GuestQuery) (*audit.GuestRecord, error)
 	// RecordsChanges is false if the gateway is off.
 	RecordsChanges bool

@@ -15,7 +15,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
@@ -30,7 +29,6 @@ type Status interface {
 	Decisions(ctx context.Context, q status.Query) (status.DecisionPage, error)
 	StoredLateCalls(ctx context.Context) ([]outside.LateCall, error)
 	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)
-	WaitFor(ctx context.Context, p eventstore.Position) error
 	Lag() projections.Lag
 }
 

@@ -62,11 +62,6 @@ const (
 )
 
 func (a *api) registerStories() {
-	if a.FindGuests == nil && a.GuestRecord != nil {
-		a.FindGuests = func(ctx context.Context, q audit.GuestQuery) (*audit.GuestRecord, error) {
-			return a.GuestRecord(ctx, q.Guest)
-		}
-	}
 	if a.FindGuests == nil {
 		return
 	}

@@ -22,7 +22,7 @@ import (
 // A StandingDesk manages standing orders. *standing.Desk implements it. Any error other than standing.ErrNotFound, a
 // *standing.RefusedError or a *standing.UnavailableError is internal.
 type StandingDesk interface {
-	Add(ctx context.Context, by string, envelope []byte) (standing.Shown, error)
+	Add(ctx context.Context, by, person string, envelope []byte) (standing.Shown, error)
 	Get(ctx context.Context, order op.Nonce) (standing.Shown, error)
 	List(ctx context.Context) ([]standing.Shown, standing.Freeze, error)
 	// ListRecent is List without the orders that ended long ago.
@@ -281,7 +281,8 @@ func (a *standingAPI) addStanding(ctx context.Context, in *standingEnvelopeInput
 		return nil, route.InvalidField("body.envelope", err)
 	}
 	s, p := changeStanding(ctx, a, func(ctx context.Context) (standing.Shown, error) {
-		return a.desk.Add(ctx, route.CallerFrom(ctx).Name, raw)
+		caller := route.CallerFrom(ctx)
+		return a.desk.Add(ctx, caller.Name, caller.Person(), raw)
 	})
 	if p != nil {
 		return nil, p

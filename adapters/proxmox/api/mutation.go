@@ -53,12 +53,10 @@ type Scope struct {
 	Backup string   // the path of the backup to be unpinned
 }
 
-// Form is what a request must look like: its exact method and path, or the path's pattern, all parameters of must, any
-// of may, and no others.
+// Form is what a request must look like: its exact method and path, all parameters of Must, any of May, and no others.
 type Form struct {
 	Method    string
 	Path      string
-	pathForm  *regexp.Regexp // instead of path
 	Must, May Params
 }
 
@@ -145,7 +143,7 @@ func (m Mutation) Check() error {
 		if s.Form == nil {
 			return errors.New("it belongs to no class")
 		}
-		return m.fits(*s.Form)
+		return m.is(s.Form.Method, s.Form.Path, s.Form.Must, s.Form.May)
 	case LogIn:
 		if len(m.Body) != 2 || !slices.Equal(m.Body["username"], []string{s.User}) || len(m.Body["password"]) != 1 {
 			return errors.New("its body is not that of a login")
@@ -255,18 +253,6 @@ func (m Mutation) grantsNeededRight() error {
 		}
 	}
 	return err
-}
-
-// fits compares the request with the form of its class.
-func (m Mutation) fits(f Form) error {
-	path := f.Path
-	if f.pathForm != nil {
-		path = m.Request.Path
-		if !f.pathForm.MatchString(path) {
-			return fmt.Errorf("%s is not of the form %s", Clip(path), f.pathForm)
-		}
-	}
-	return m.is(f.Method, path, f.Must, f.May)
 }
 
 // is compares method, path and query. All parameters in must are required, those in may are optional, and others are

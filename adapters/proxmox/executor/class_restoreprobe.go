@@ -188,7 +188,7 @@ func withOldVolumes(ctx context.Context, s *guestResult, f host.Finding) host.Fi
 // goneInRestore decides about a missing guest whose restore isn't known to have succeeded.
 func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 	p := s.Probe
-	v, err := p.Host.VMIDStatusFor(ctx, p.Before.Node, p.Guest.VMID)
+	v, err := p.Host.VMIDStatus(ctx, p.Before.Node, p.Guest.VMID)
 	if err != nil {
 		return host.Finding{}, err
 	}

@@ -110,7 +110,7 @@ func (x *executor) openAndSend(
 
 	var isOpen bool
 	var unready error
-	to := delegation{delegate: delegateOf(a), check: a.BeforeSend, leave: func() error { return onLeaving(a) }}
+	to := delegation{delegate: a.Delegate, check: a.BeforeSend, leave: func() error { return onLeaving(a) }}
 	to.prepare = func(ctx context.Context) error {
 		if inBin(t) {
 			unready = x.host.openBin(ctx, t, p)

@@ -19,13 +19,6 @@ type delegation struct {
 	leave    func() error // see host.Attempt.OnLeaving
 }
 
-func delegateOf(a host.Attempt) host.Delegate {
-	if a.Delegate != nil {
-		return a.Delegate
-	}
-	return a.Sender.Delegate()
-}
-
 // sendThroughDelegate hands a mutation to a program's delegate. It returns the body of the host's answer.
 func (x *executor) sendThroughDelegate(ctx context.Context, to delegation, t Attempt, m api.Mutation, as *api.Credential) ([]byte, error) {
 	if err := errors.Join(m.Check(), ctx.Err()); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-func TestSenderCanRunEveryClass(t *testing.T) {
+func TestDelegateCanRunEveryClassWithItsOwnClient(t *testing.T) {
 	for _, c := range op.Classes() {
 		if c.About().UsesCallersCredential || c.About().Reconciled {
 			continue
@@ -21,11 +21,15 @@ func TestSenderCanRunEveryClass(t *testing.T) {
 		t.Run(string(c), func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			o, calls := r.Order(r.OneOf(c)), 0
-			o.A.Sender = func(ctx context.Context, l op.Launching, url, secret string) (string, error) {
+			o.A.Delegate = func(ctx context.Context, h host.Handover) (string, error) {
+				if h.Secret == "" {
+					return h.Send(ctx)
+				}
+
 				calls++
-				req, answer := httptest.NewRequestWithContext(ctx, l.Request.Method, url, nil), httptest.NewRecorder()
+				req, answer := httptest.NewRequestWithContext(ctx, h.Announced.Request.Method, h.URL, nil), httptest.NewRecorder()
 				req.RequestURI = req.URL.RequestURI()
-				req.Header.Set("Authorization", "PVEAPIToken="+l.Credential+"="+secret)
+				req.Header.Set("Authorization", "PVEAPIToken="+h.Announced.Credential+"="+h.Secret)
 				r.Sim.Handler().ServeHTTP(answer, req)
 				var reply struct{ Data string }
 				err := json.Unmarshal(answer.Body.Bytes(), &reply)
@@ -33,18 +37,21 @@ func TestSenderCanRunEveryClass(t *testing.T) {
 			}
 			o.Play().Want(t, "none", op.EffectDone)
 			if calls > 1 || (calls == 0 && executor.DriverOf(c).Complete == nil) {
-				t.Errorf("the sender got %d calls", calls)
+				t.Errorf("the delegate sent %d calls", calls)
 			}
 		})
 	}
 }
 
-func TestSenderNeverWipesDisk(t *testing.T) {
+func TestDelegateGetsNoSecretForWipe(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	r.WithDisk()
 	o := r.Order(proxmoxtest.WipeDisk())
-	o.A.Sender = func(context.Context, op.Launching, string, string) (string, error) {
-		return "", errors.New("the sender was called")
+	o.A.Delegate = func(ctx context.Context, h host.Handover) (string, error) {
+		if h.Secret != "" {
+			return "", errors.New("the delegate got a secret")
+		}
+		return h.Send(ctx)
 	}
 	o.Play().Want(t, "none", op.EffectDone)
 }

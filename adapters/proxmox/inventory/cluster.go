@@ -206,14 +206,9 @@ type VMIDStatus struct {
 	Quorate bool
 }
 
-// VMIDStatus asks a quorate node, or else another one.
-func (cl *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) {
-	return cl.VMIDStatusFor(ctx, "", vmid)
-}
-
-// VMIDStatusFor is VMIDStatus for the guest of an op on a node. Only a cluster that has this node can prove what became of the guest:
-// any other one may never have known it, or may have dropped its configuration while the disks are whole.
-func (cl *Cluster) VMIDStatusFor(ctx context.Context, node string, vmid int) (VMIDStatus, error) {
+// VMIDStatus asks a quorate node, or else another one. For the guest of an op, pass the op's node. Only a cluster that has this node can
+// prove what became of the guest: any other one may never have known it, or may have dropped its configuration while the disks are whole.
+func (cl *Cluster) VMIDStatus(ctx context.Context, node string, vmid int) (VMIDStatus, error) {
 	var old *VMIDStatus
 	var failed []error
 	for _, at := range cl.endpoints(ctx, "") {

@@ -108,7 +108,7 @@ func TestOnlyConfiguredMemberBecomesFallback(t *testing.T) {
 			if _, _, err := h.QuorateEndpoint(t.Context(), ""); err == nil {
 				t.Error("it would get a revocation")
 			}
-			if v, err := h.VMIDStatus(t.Context(), 107); err == nil {
+			if v, err := h.VMIDStatus(t.Context(), "", 107); err == nil {
 				t.Errorf("it answered for a VMID: %+v", v)
 			}
 		})
@@ -135,13 +135,13 @@ func TestLostUsualNodeCannotProveVMIDFree(t *testing.T) {
 			r := threeNodes(t)
 			r.Node("pve1", loss)
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Node = "pve3" })
-			if v, err := r.Host.VMIDStatus(t.Context(), 107); err != nil || v.Free || !v.Quorate {
+			if v, err := r.Host.VMIDStatus(t.Context(), "", 107); err != nil || v.Free || !v.Quorate {
 				t.Errorf("before a switch: got %+v, %v; want the cluster's answer", v, err)
 			}
 
 			r.Node("pve2", switchedOff)
 			r.Node("pve3", switchedOff)
-			if v, err := r.Host.VMIDStatus(t.Context(), 107); err == nil && v.Quorate {
+			if v, err := r.Host.VMIDStatus(t.Context(), "", 107); err == nil && v.Quorate {
 				t.Errorf("without the others: got %+v, want no proof", v)
 			}
 		})
@@ -225,7 +225,7 @@ func TestChoiceAddsNoRequestsToSingleNodeOrToJobs(t *testing.T) {
 		}
 
 		_, stateErr := r.Host.QuorateState(t.Context())
-		_, vmidErr := r.Host.VMIDStatus(t.Context(), 107)
+		_, vmidErr := r.Host.VMIDStatus(t.Context(), "", 107)
 		if err := errors.Join(stateErr, vmidErr); err != nil || requests.Load() != 1+3 {
 			t.Errorf("%v: got %d requests, %v; want 1 for the state and 3 for the VMID", c.nodes, requests.Load(), err)
 		}

@@ -95,7 +95,7 @@ func (cl *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Locatio
 }
 
 // LocateFor is Locate for the guest of an op on a node. If that node doesn't show the guest, only its cluster may say where the guest
-// is: see [Cluster.VMIDStatusFor].
+// is: see [Cluster.VMIDStatus].
 func (cl *Cluster) LocateFor(ctx context.Context, node string, g op.Guest) (Location, error) {
 	return cl.locate(ctx, node, node, g)
 }
@@ -156,7 +156,7 @@ func IsHidden(err error) bool {
 
 // confirmAbsence checks that a guest which isn't listed doesn't exist.
 func (cl *Cluster) confirmAbsence(ctx context.Context, member string, g op.Guest, cause error) (Location, error) {
-	v, err := cl.VMIDStatusFor(ctx, member, g.VMID)
+	v, err := cl.VMIDStatus(ctx, member, g.VMID)
 	switch {
 	case err != nil:
 		return Location{}, errors.Join(cause, err)
@@ -183,7 +183,7 @@ func (cl *Cluster) confirmMove(ctx context.Context, member string, p Placement) 
 
 // confirmOther checks that a guest of another type has the VMID.
 func (cl *Cluster) confirmOther(ctx context.Context, member string, p Placement) (Location, error) {
-	v, err := cl.VMIDStatusFor(ctx, member, p.Guest.VMID)
+	v, err := cl.VMIDStatus(ctx, member, p.Guest.VMID)
 	switch {
 	case err != nil:
 		return Location{}, err

@@ -40,7 +40,7 @@ func TestUsualNodeOfShrunkClusterKeepsWorking(t *testing.T) {
 		r.Node(node, deleted)
 		r.Host.ChooseFront(t.Context())
 
-		if v, err := r.Host.VMIDStatusFor(t.Context(), "pve1", 107); err != nil || !v.Quorate {
+		if v, err := r.Host.VMIDStatus(t.Context(), "pve1", 107); err != nil || !v.Quorate {
 			t.Errorf("without %s: got %+v, %v; want an answer with quorum", node, v, err)
 		}
 		if !r.Host.IsRemoved(node) || r.Host.IsRemoved("pve1") {
@@ -58,7 +58,7 @@ func TestFoundedAndRenamedClustersKeepWorking(t *testing.T) {
 	renamed.Conf.Nodes = map[string]string{"old1": renamed.Conf.BaseURL, "old2": renamed.Conf.Nodes["pve2"]}
 
 	for name, r := range map[string]*proxmoxtest.Rig{"founded": single, "renamed": renamed} {
-		if v, err := proxmoxtest.NewHost(t, r.Conf).VMIDStatusFor(t.Context(), "pve1", 107); err != nil || !v.Quorate {
+		if v, err := proxmoxtest.NewHost(t, r.Conf).VMIDStatus(t.Context(), "pve1", 107); err != nil || !v.Quorate {
 			t.Errorf("%s: got %+v, %v; want an answer with quorum", name, v, err)
 		}
 	}

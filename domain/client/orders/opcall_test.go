@@ -246,7 +246,7 @@ func TestStandingOrderThatNamesAKeptGuestEndsTheRefusal(t *testing.T) {
 			o.SignedAt = time.Now().UTC().Truncate(time.Second)
 			o.Kept = []signedop.GuestIdentity{guest}
 		})
-		if _, err := s.Desk.Add(t.Context(), "carol", standingtest.Sign(t, order)); err != nil {
+		if _, err := s.Desk.Add(t.Context(), "carol", "", standingtest.Sign(t, order)); err != nil {
 			t.Fatal(err)
 		}
 

@@ -61,7 +61,6 @@ type SharedTask struct {
 // An Engine reports the state of ops.
 type Engine interface {
 	Wait(ctx context.Context, n op.Nonce) job.Answer
-	Status(ctx context.Context, n op.Nonce) job.Answer
 	Leadership() engine.LeadershipStatus
 	// Protects returns why writ itself may be protecting a target, and when to try again, or an empty string.
 	Protects(t op.Target) string

@@ -25,7 +25,7 @@ func newServiceWithUndo(t *testing.T, undo time.Duration) *service {
 	s.start()
 	t.Cleanup(s.Service.Stop)
 	order := standingtest.Sign(t, s.Order(func(o *signedop.StandingOrder) { o.Undo = undo.String() }))
-	if _, err := s.Desk.Add(t.Context(), "carol", order); err != nil {
+	if _, err := s.Desk.Add(t.Context(), "carol", "", order); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -171,7 +171,7 @@ func (s *service) vanishes() { s.Host.Change(105, func(g *op.Observed) { *g = op
 func (s *service) allow() {
 	s.t.Helper()
 	order := standingtest.Sign(s.t, s.Order(func(o *signedop.StandingOrder) { o.Classes = []op.Class{op.GuestDestroy, op.GuestStop} }))
-	if _, err := s.Desk.Add(s.t.Context(), "carol", order); err != nil {
+	if _, err := s.Desk.Add(s.t.Context(), "carol", "", order); err != nil {
 		s.t.Fatal(err)
 	}
 }

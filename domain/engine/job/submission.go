@@ -30,8 +30,6 @@ type Submission struct {
 	Caller host.Caller
 	// Delegate, if set, sends the announced request of the attempt that this submission claims. Recovery never calls it.
 	Delegate host.Delegate
-	// Sender is only used without a Delegate.
-	Sender host.Sender
 	// NoExecutor ends the attempt after all checks, before its announcement.
 	NoExecutor bool
 	// BatchBegan is set by the request desk for ops that it submits together. They may share what is read about other guests

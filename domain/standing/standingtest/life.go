@@ -117,7 +117,7 @@ func (l *life) order() {
 	raw := Sign(l.tb, s)
 	for range 20 {
 		for _, service := range l.services {
-			if _, err := service.Desk.Add(context.Background(), "laptop", raw); err == nil {
+			if _, err := service.Desk.Add(context.Background(), "laptop", "", raw); err == nil {
 				return
 			}
 		}

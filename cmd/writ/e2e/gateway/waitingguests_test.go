@@ -240,7 +240,7 @@ func liftKeep(w *servicetest.World, guest op.Observed, signedAt time.Time, more 
 		Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "rotation",
 	}, w.Bob)
 	if err == nil {
-		_, err = w.Service.StandingDesk.Add(w.T.Context(), "laptop", raw)
+		_, err = w.Service.StandingDesk.Add(w.T.Context(), "laptop", "", raw)
 	}
 	if err != nil {
 		w.T.Fatalf("add the standing order: %v", err)

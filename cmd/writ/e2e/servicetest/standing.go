@@ -31,7 +31,7 @@ func (w *World) Allow(on signedop.On, only signedop.Only, limit int, classes ...
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	if _, err := w.Service.StandingDesk.Add(w.T.Context(), "laptop", raw); err != nil {
+	if _, err := w.Service.StandingDesk.Add(w.T.Context(), "laptop", "", raw); err != nil {
 		w.T.Fatalf("add the standing order: %v", err)
 	}
 }
@@ -77,7 +77,7 @@ func (w *World) AllowRemovals(client, undo string) {
 		Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "the bin empties itself",
 	}, w.Bob)
 	if err == nil {
-		_, err = w.Service.StandingDesk.Add(w.T.Context(), "laptop", raw)
+		_, err = w.Service.StandingDesk.Add(w.T.Context(), "laptop", "", raw)
 	}
 	if err != nil {
 		w.T.Fatal(err)

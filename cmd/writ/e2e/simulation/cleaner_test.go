@@ -91,7 +91,7 @@ func (r *requests) removeUnderUndo(p *process, vmid int) {
 	r.cleaning.began[spec.Nonce] = s.step
 	s.tell("the cleaner removes guest", g.Name)
 	r.call(func(ctx context.Context) {
-		_, err := p.standing.Add(ctx, "boss", permit)
+		_, err := p.standing.Add(ctx, "boss", "", permit)
 		r.answered("standing order", err)
 		_, err = p.standing.Order(ctx, standing.ClientOp{Client: cleaner.Name, Nonce: spec.Nonce, Intent: spec.Intent, Seen: seen})
 		undo, waits := errors.AsType[*standing.UndoError](err)

@@ -56,7 +56,7 @@ func (r *requests) orderStanding(p *process, g pvesim.Guest, in op.Intent, other
 	o.standing, o.approved = true, true
 	permit := must(signedop.SealStandingOrder(r.standingOrder(""), bob))
 	r.call(func(ctx context.Context) {
-		if _, err := p.standing.Add(ctx, "boss", permit); err != nil {
+		if _, err := p.standing.Add(ctx, "boss", "", permit); err != nil {
 			r.answered("standing order", err)
 		}
 		a, err := p.standing.Order(ctx, standing.ClientOp{Client: tool.Name, Nonce: o.nonce, Intent: in, Seen: seen})
@@ -127,7 +127,7 @@ func (r *requests) liftKeep(p *process, vmid int) {
 	permit := must(signedop.SealStandingOrder(terms, bob))
 	s.tell("a person lifts the keep of", g.Name)
 	r.call(func(ctx context.Context) {
-		_, err := p.standing.Add(ctx, "boss", permit)
+		_, err := p.standing.Add(ctx, "boss", "", permit)
 		r.answered("standing order", err)
 	})
 	s.after(s.rng.between(time.Minute, r.undo/5), func() { r.raid(vmid) })

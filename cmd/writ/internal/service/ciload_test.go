@@ -163,7 +163,7 @@ func (s *binSite) allowRemovals(desk *standing.Desk, audience, client string, at
 		Role: "operator", RequestedBy: "ben", NotBefore: at, ExpiresAt: at.Add(60 * 24 * time.Hour), Reason: "CI",
 	}, faultSigner())
 	s.must(err)
-	_, err = desk.Add(s.tb.Context(), "laptop", raw)
+	_, err = desk.Add(s.tb.Context(), "laptop", "", raw)
 	s.must(err)
 }
 

@@ -194,7 +194,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 				return made, ExplainReadOnly(err)
 			},
 		},
-		Requests: s.Desk, Releases: &s.releases, StandingOrders: httpStandingDesk{s.StandingDesk}, Leftovers: new(s.leftovers()),
+		Requests: s.Desk, Releases: &s.releases, StandingOrders: s.StandingDesk, Leftovers: new(s.leftovers()),
 		Settlements: settlement.NewBook(settlement.Config{
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policyInForce,
 		}),

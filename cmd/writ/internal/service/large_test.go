@@ -221,7 +221,7 @@ func TestOldStandingOrdersAreSkippedButStillCountAgainstLongLimits(t *testing.T)
 	yearly.Nonce, yearly.Limits = op.NonceOf(newClaim()), []signedop.Limit{{Ops: 1000, Per: "366d"}}
 	raw, err := signedop.SealStandingOrder(yearly, faultSigner())
 	h.must(err)
-	added, err := h.standing.Add(t.Context(), "laptop", raw)
+	added, err := h.standing.Add(t.Context(), "laptop", "", raw)
 	h.must(err)
 	if got, want := added.Limits[0].Left, 1000-periods*usesEach; got != want {
 		t.Errorf("%d ops are left, want %d", got, want)

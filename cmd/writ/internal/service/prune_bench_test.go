@@ -56,7 +56,7 @@ func (s *binSite) allowPrunes() {
 	}, faultSigner())
 	s.must(err)
 
-	_, err = s.service.StandingDesk.Add(s.tb.Context(), "laptop", raw)
+	_, err = s.service.StandingDesk.Add(s.tb.Context(), "laptop", "", raw)
 	s.must(err)
 }
 

@@ -19,14 +19,6 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// The desk finds these methods by type assertions.
-var _ interface {
-	Unresolved() []job.Answer
-	Waiting() map[op.Nonce]string
-	Blocker(t op.Target) op.Nonce
-	job.Adviser
-} = promptEngine{}
-
 // A requestsPart accepts requests and maintains the open ones.
 type requestsPart struct{ service *Service }
 

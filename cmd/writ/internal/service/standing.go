@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 
-	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -19,12 +18,4 @@ func (p standingPart) start(context.Context, *workers) error {
 		Engine: s.promptEngine(), Host: s.Host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace, Unreachable: s.unreachable,
 	})
 	return err
-}
-
-// httpStandingDesk tells the desk for whom a caller of the API acts.
-type httpStandingDesk struct{ *standing.Desk }
-
-// Add implements requests.StandingDesk.
-func (d httpStandingDesk) Add(ctx context.Context, by string, envelope []byte) (standing.Shown, error) {
-	return d.AddAs(ctx, by, route.CallerFrom(ctx).Person(), envelope)
 }
