@@ -459,6 +459,13 @@ func TestSecondLook(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
+				looks := 0
+				w.host.OnFacts = func() {
+					if looks++; looks > 20 { // an op that never takes the new policy would look forever
+						w.host.Do(func(h *hosttest.Host) { h.Failures["Facts"] = 1 })
+					}
+				}
+
 				// Another op has the target meanwhile.
 				hold := make(chan struct{})
 				w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
@@ -487,6 +494,28 @@ func TestSecondLook(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestKeyRevokedDuringSecondLookStopsOp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		looks := 0
+		w.host.OnFacts = func() {
+			if looks++; looks != 2 { // the first is the gate's
+				return
+			}
+			p := policy()
+			p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
+			if _, err := w.book.Enforce(context.Background(), p, op.Digest{}); err != nil {
+				t.Errorf("enforce: %v", err)
+			}
+		}
+
+		got := w.runToEnd(signed(t, order(web3())))
+		if got.Failure == nil || got.Failure.Reason != string(gate.KeyRevoked) || w.host.LaunchCount() != 0 {
+			t.Errorf("got %+v and %d launches, want %s and none", got.Failure, w.host.LaunchCount(), gate.KeyRevoked)
+		}
+	})
 }
 
 func TestSecondLookReadsPolicyAgainAfterHostFailure(t *testing.T) {

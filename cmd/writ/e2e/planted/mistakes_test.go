@@ -189,6 +189,12 @@ var mistakes = []mistake{
 		test: "TestSecondLook",
 	},
 	{
+		is:   "announcement ignores a policy that has just changed",
+		cost: "a revoked key doesn't stop an operation that is looking at its target",
+		in:   "job.onLastPolicy", change: alwaysFalse("Serial"),
+		test: "TestKeyRevokedDuringSecondLookStopsOp",
+	},
+	{
 		is:   "guest's days in the recycle bin are not counted",
 		cost: "a guest that was destroyed by mistake is gone at once",
 		in:   "gate.checkUndo", change: alwaysFalse("Before"),
