@@ -144,7 +144,7 @@ func (d *Desk) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audi
 	case a.MayHaveRun:
 		a.Detail = "it can't run any more, but " + MayHaveRunDetail
 	case a.Outcome == job.Voided && t.OrderedAt.IsZero() && audience == "":
-		a.Detail = "it can't run any more. No attempt is on record, but writ was restored from a backup, and may have lost one"
+		a.Detail = "it can't run any more. No attempt is on record, but " + MayHaveRunDetail
 	}
 	return a
 }
