@@ -36,6 +36,7 @@ type knowledge struct {
 	mayHalt    bool                  // the ledger was rolled back, and people haven't accepted that
 	isOldCopy  bool                  // an older ledger is in use, and people have yet to see what it has lost
 	replacedAt time.Time             // when an older ledger last replaced it
+	oldSince   time.Time             // the first such time since people last accepted one
 	outputs    []message             // of people's commands
 	lastAnswer answer                // of the last of those commands
 	effects    int                   // the last effect on the host that was judged
@@ -147,10 +148,11 @@ type removal struct {
 }
 
 type approval struct {
-	key    string
-	at     time.Time
-	atOnce bool
-	shown  string
+	key      string
+	at       time.Time
+	atOnce   bool
+	shown    string
+	accepted string // the request's nonce, if the command has succeeded
 }
 
 func (g *guest) String() string { return fmt.Sprintf("%s (%s %d)", g.Name, g.Kind, g.VMID) }

@@ -42,6 +42,8 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		},
 		{"void hands no guest to an older order", "1 sign:60 sign:0 remove:0 void:0 remove:1"},
 		{"rule for a tool drops no backup", "1 edit:276 request:0 approve:0 wait-out:0"},
+		{"shared login waits for two signers", "1 invite:750159 remove:931139 approve:535186 wait-out:920395"},
+		{"two signers empty the recycle bin", "1 invite:750159 remove:931139 approve:0 approve:12 wait-out:920395"},
 		{"unfreeze gives notice", "1 sign:0 remove:0 freeze:0 wait:3 unfreeze:0 wait:0"},
 		{"disabled storage holds its guest", "1 sign:0 remove:0 storage-fails:1 wait:3 repair:0 wait-out:0"},
 		{"bin empties despite nights", "1 sign:0 remove:0 nights:3"},
@@ -77,6 +79,15 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"kept stays the outcome", "1 back-up:0 remove:4 restore:0 host-fails:0 keep:4 back-up:0 repair:0 wait:0 reuse:0 restore:0"},
 		{"late comparison leaves it, too", "1 back-up:0 remove:0 neighbour:0 host-fails:0 restore:0 repair:0 wait:2"},
 		{"lost: destroy from the recycle bin", "1 sign:0 remove:0 back-up:0 wait:3 restore:0 wait:3"},
+		{
+			"lost: void of an unknown id",
+			"1 remove:64424 back-up:199670 remove:419394 destroy-now:444438 approve:720489 restart:530583 break:10147 destroy-now:286217 " +
+				"keep:361320 restore:86457",
+		},
+		{
+			"lost: keep in a halted copy",
+			"1 remove:573642 restart:517661 snapshot:668821 remove:307335 roll-back:775227 keep-at-halt:105346 accept:891190",
+		},
 		{"lost: open request", "1 no-bin:0 request:0 back-up:0 approve:0 restore:0 wait:3"},
 		{"lost: whole order", "1 sign:0 back-up:0 remove:0 wait:3 restore:0 wait:3"},
 		{"lost: guest has an heir", "1 sign:0 back-up:0 remove:0 wait:3 restore:0 reuse:0 request:6"},

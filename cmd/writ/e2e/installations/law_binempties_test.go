@@ -21,7 +21,8 @@ func (w *world) reading() reading { return reading{w.off, w.worked, w.interrupti
 type grant struct {
 	order     *order // nil for an approval
 	key       string
-	alone     bool // the approver has also made the request
+	alone     bool   // the approver has also made the request, or may have
+	secondKey string // makes up for that
 	at        reading
 	notBefore time.Time // as the approver has signed it
 	since     *reading  // when the guest had both this grant and its marks
@@ -47,7 +48,7 @@ func (w *world) checkGrant(g *guest) {
 	}
 	switch x := g.grant; {
 	case x == nil:
-	case !g.goneAt.IsZero(), !w.signs(x.key, x.alone), x.order != nil && (!x.order.voidedAt.IsZero() || !w.accepts(x.order)):
+	case !g.goneAt.IsZero(), !w.signs(x.key, x.alone && !w.signs(x.secondKey, false)), x.order != nil && (!x.order.voidedAt.IsZero() || !w.accepts(x.order)):
 		g.grant = nil
 	}
 }

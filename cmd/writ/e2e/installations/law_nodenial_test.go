@@ -19,8 +19,9 @@ import (
 
 // An acceptance is the moment at which people went on with an older ledger.
 type acceptance struct {
-	at     time.Time
-	tokens string // the host's list of users and tokens
+	at       time.Time
+	oldSince time.Time // when an older ledger first came into use
+	tokens   string    // the host's list of users and tokens
 }
 
 // A seenOrder is a destroy whose nonce people or tools have learned. They remember it after a restore.
@@ -80,10 +81,13 @@ func (w *world) judgeDenials() {
 // judgeDoubt checks that only an accepted rollback makes a status say "may have run".
 func (w *world) judgeDoubt(o *seenOrder) {
 	s, _ := w.statusAt(w.at, o.nonce)
+	endedInOldCopy := slices.ContainsFunc(w.acceptances, func(a acceptance) bool { // that proves nothing about the time that it has lost
+		return !s.EndedAt.Before(a.oldSince) && s.EndedAt.Before(a.at)
+	})
 	explains := func(a acceptance) bool {
 		wasDue := !o.seenAt.After(a.at) && !o.notBefore.After(a.at)
 		hasExpired := s.Outcome == "expired" || (!o.expiresAt.IsZero() && !s.EndedAt.Before(o.expiresAt))
-		wasOpen := s.EndedAt.IsZero() || !s.EndedAt.Before(a.at) || s.Outcome == "failed" || hasExpired
+		wasOpen := s.EndedAt.IsZero() || !s.EndedAt.Before(a.at) || s.Outcome == "failed" || hasExpired || endedInOldCopy
 		return strings.Contains(a.tokens, o.token()) || (wasDue && wasOpen)
 	}
 

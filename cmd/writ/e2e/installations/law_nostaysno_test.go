@@ -1,6 +1,7 @@
 package installations
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -57,12 +58,14 @@ func (w *world) ledgerReplaced() {
 		w.frozenAt, w.refrozen = time.Time{}, false
 	}
 	w.replacedAt, w.isOldCopy = time.Now(), true
+	w.oldSince = cmp.Or(w.oldSince, w.replacedAt)
 }
 
 // oldCopyAccepted notes that people go on with an older ledger. Every no stays.
 func (w *world) oldCopyAccepted() {
 	w.mayHalt = false
-	w.acceptances = append(w.acceptances, acceptance{time.Now(), w.Sim.UserConfig()})
+	w.acceptances = append(w.acceptances, acceptance{time.Now(), cmp.Or(w.oldSince, time.Now()), w.Sim.UserConfig()})
+	w.oldSince = time.Time{}
 	if w.hasToken && !w.policy.HasPerson(ben, time.Now()) && strings.Contains(w.execute(alice, "token ls").text, "bens-script") {
 		w.breach("law 1, removed person", "writ token ls lists the token of ben again")
 	}

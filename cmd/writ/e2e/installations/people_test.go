@@ -123,16 +123,33 @@ func (w *world) approveAs(person string, r row, g *guest) answer {
 	}
 	w.sawOrder(g, r.Nonce)
 	atOnce := strings.Contains(a.text, "NO RECYCLE BIN")
-	g.approvals = append(g.approvals, approval{w.keys[person], at, atOnce, a.text})
+	given := approval{key: w.keys[person], at: at, atOnce: atOnce, shown: a.text}
+	if a.ok() {
+		given.accepted = r.Nonce
+	}
+	g.approvals = append(g.approvals, given)
 	if atOnce {
 		g.grant = nil // the approved request replaces its order
 	} else if a.ok() && g.namedIn(a.text) {
 		g.grant, g.promise = &grant{key: w.keys[person], alone: r.RequestedBy == person, at: w.reading()}, nil
+		if r.RequestedBy+"@pam" == clicker { // any one signer may be the person behind the shared login
+			g.grant.alone, g.grant.secondKey = true, g.keyThatApproved(r.Nonce, colleague(person))
+		}
 		if _, day, ok := strings.Cut(a.text, "Not before "); ok {
 			g.grant.notBefore, _ = time.Parse("2006-01-02 15:04", strings.TrimSpace(day)[:16])
 		}
 	}
 	return a
+}
+
+// keyThatApproved returns the key with which a person has last approved a request, or "".
+func (g *guest) keyThatApproved(nonce, person string) (key string) {
+	for _, a := range g.approvals {
+		if a.accepted == nonce && strings.HasPrefix(a.key, person) {
+			key = a.key
+		}
+	}
+	return key
 }
 
 func (w *world) decline(d *dice) bool {
