@@ -425,6 +425,15 @@ func TestNothingIsRecordedIfHostIsDownAtGate(t *testing.T) {
 	})
 }
 
+func revokeAlicesKey(w *world) {
+	w.t.Helper()
+	p := policy()
+	p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
+	if _, err := w.book.Enforce(context.Background(), p, op.Digest{}); err != nil {
+		w.t.Errorf("enforce: %v", err)
+	}
+}
+
 // Policy, time and target are checked again when it is the op's turn.
 func TestSecondLook(t *testing.T) {
 	enforce := func(w *world, book *engine.PolicyBook, change func(*gate.PolicyDocument)) {
@@ -440,12 +449,8 @@ func TestSecondLook(t *testing.T) {
 		kind   op.FailureKind
 		says   string
 	}{
-		"key revoked": {func(w *world) {
-			enforce(w, w.book, func(p *gate.PolicyDocument) {
-				p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
-			})
-		}, op.KindRefused, "key-revoked"},
-		"expired": {func(*world) { time.Sleep(2 * time.Hour) }, op.KindRefused, "expired"},
+		"key revoked": {revokeAlicesKey, op.KindRefused, "key-revoked"},
+		"expired":     {func(*world) { time.Sleep(2 * time.Hour) }, op.KindRefused, "expired"},
 		"newer policy on record than this instance holds": {func(w *world) {
 			enforce(w, engine.NewPolicyBook(w.memory, w.who, systemClock{}), func(p *gate.PolicyDocument) { p.ClockSkew = "10s" })
 		}, op.KindInterrupted, "not the newest"},
@@ -504,11 +509,7 @@ func TestKeyRevokedDuringSecondLookStopsOp(t *testing.T) {
 			if looks++; looks != 2 { // the first is the gate's
 				return
 			}
-			p := policy()
-			p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
-			if _, err := w.book.Enforce(context.Background(), p, op.Digest{}); err != nil {
-				t.Errorf("enforce: %v", err)
-			}
+			revokeAlicesKey(w)
 		}
 
 		got := w.runToEnd(signed(t, order(web3())))
@@ -529,11 +530,7 @@ func TestSecondLookReadsPolicyAgainAfterHostFailure(t *testing.T) {
 						return
 					}
 					w.host.Do(func(h *hosttest.Host) { h.Failures[silent] = 1 })
-					p := policy()
-					p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
-					if _, err := w.book.Enforce(context.Background(), p, op.Digest{}); err != nil {
-						t.Errorf("enforce: %v", err)
-					}
+					revokeAlicesKey(w)
 				}
 				d := order(web3())
 				got := w.runToEnd(signed(t, d))
