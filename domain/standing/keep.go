@@ -19,8 +19,8 @@ const (
 	ReasonConflict  = "nonce-reused"
 )
 
-// Add records a signed standing order. It may be repeated. Person is whom the caller acts for, if that is known. If the order's role
-// demands a second person, that one can't be its only signer.
+// Add records a signed standing order. It may be repeated. The caller acts for person, which is empty if unknown. If the order's role
+// demands a second person, the order needs a signer other than that person.
 func (d *Desk) Add(ctx context.Context, by, person string, envelope []byte) (Shown, error) {
 	epoch, err := d.checkAccepting()
 	if err != nil {
