@@ -20,7 +20,7 @@ import (
 type Engine struct {
 	cfg        Config
 	targets    *targetlock.Table
-	turns      turns.Queue
+	turns      *turns.Queue
 	suspension *leader.Suspension
 	detector   *leader.Detector
 	elector    *leader.Elector
@@ -56,6 +56,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	}
 
 	e := &Engine{targets: targetlock.NewTable(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
+	e.turns = turns.NewQueue(cfg.Clock.Now)
 	e.keeping = make(map[int]int)
 	e.owners = make(map[string]int)
 	e.wipes = make(map[op.Nonce]bool)

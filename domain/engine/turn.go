@@ -46,10 +46,11 @@ func ticketOf(o op.Op, c job.TakeTurn) turns.Ticket {
 	isStop := s.Class == op.GuestStop || s.Class == op.GuestShutdown
 
 	return turns.Ticket{
-		Node:   c.Node,
-		Lane:   fmt.Sprint(s.Class, s.Facts.Storages),
-		Since:  s.At,
-		Urgent: isStop && s.Standing == nil,
+		Class:    s.Class,
+		Node:     c.Node,
+		Storages: fmt.Sprint(s.Facts.Storages),
+		Since:    s.At,
+		Urgent:   isStop && s.Standing == nil,
 	}
 }
 

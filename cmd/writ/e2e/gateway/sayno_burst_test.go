@@ -246,20 +246,31 @@ func TestTurnsKeepHostBusy(t *testing.T) {
 	}
 }
 
+// The tokens of each batch take longer than an op under a standing order is valid. Its first guests share a lane, so the later ones could
+// overtake them.
 func TestLongQueueLetsNoOpExpire(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	for _, nodes := range []int{1, 4} {
-		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+	for name, c := range map[string]struct {
+		store string
+		nodes []string
+	}{
+		"one lane":       {"local-lvm", fourNodes[:1]},
+		"other nodes":    {"local-lvm", fourNodes[1:]},
+		"other storages": {"ceph", fourNodes},
+	} {
+		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				const guests = 160 // their tokens take longer than an op under a standing order is valid
+				const first, later = 50, 110
 				w := newBurstWorld(t)
-				paths := addBatch(w, 300, guests, "local-lvm", fourNodes[:nodes]...)
+				firstPaths := addBatch(w, 300, first, "local-lvm", "pve1")
+				laterPaths := addBatch(w, 300+first, later, c.store, c.nodes...)
 				delayTokens(w, 425*time.Millisecond)
 				calls := watchHost(w)
 
-				sendDeletes(w, paths)
-				calls.await(guests)
-				wantAllSucceed(w, guests)
+				sendDeletes(w, firstPaths)
+				sendDeletes(w, laterPaths)
+				calls.await(first + later)
+				wantAllSucceed(w, first+later)
 			})
 		})
 	}

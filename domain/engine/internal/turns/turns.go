@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 const (
@@ -16,22 +19,26 @@ const (
 	Places = 5
 	// placesPerNode leaves a place for the other nodes if one falls silent.
 	placesPerNode = Places - 1
+	// Patience is how long an op lets newer ops of its class overtake it. Lanes get equal shares however full they are, so without
+	// this limit the ops of a batch's fullest lane would expire.
+	Patience = gate.LaunchWithin / 4
 )
 
 // A Ticket describes an op that wants its turn.
 type Ticket struct {
-	Node string
-	// Lane is equal for ops that the same storage would hold up. A free place goes to the lane that has the fewest, and among
-	// those to the one whose last turn is longest ago. Otherwise a batch with as many lanes as places would keep every newer op out.
-	Lane string
-	// Since orders the ops of a lane. An op that gives its turn back and returns keeps its rank.
+	Class    op.Class
+	Node     string
+	Storages string
+	// Since is when the op began. An op that gives its turn back and returns keeps its rank.
 	Since time.Time
 	// Urgent ops come first, and may take a node's last place.
 	Urgent bool
 }
 
-// A Queue hands out turns. The zero value is ready, and its methods may be called concurrently.
+// A Queue hands out turns. Its methods may be called concurrently.
 type Queue struct {
+	now func() time.Time
+
 	mu      sync.Mutex
 	waiting []*Turn
 	holders []*Turn
@@ -39,9 +46,17 @@ type Queue struct {
 	granted int          // counts the turns
 }
 
-type lane struct{ node, name string }
+// NewQueue returns an empty queue. now is the clock that dates the tickets.
+func NewQueue(now func() time.Time) *Queue { return &Queue{now: now} }
 
-func (t Ticket) lane() lane { return lane{t.Node, t.Lane} }
+// A lane has the ops of a class that the same node or storage would hold up. A free place goes to the lane that has the fewest, and
+// among those to the one whose last turn is longest ago. Otherwise a batch with as many lanes as places would keep every newer op out.
+type lane struct {
+	class          op.Class
+	node, storages string
+}
+
+func (t Ticket) lane() lane { return lane{t.Class, t.Node, t.Storages} }
 
 // A Turn is an op's place, or its wait for one.
 type Turn struct {
@@ -111,13 +126,31 @@ func (q *Queue) grant() {
 			return
 		}
 
+		// The lane has had its turn even if an overdue op takes it. So other classes get their share.
 		next := slices.MinFunc(eligible, q.compare)
-		q.waiting = slices.DeleteFunc(q.waiting, func(t *Turn) bool { return t == next })
-		q.holders = append(q.holders, next)
 		q.granted++
 		q.served[next.ticket.lane()] = q.granted
+
+		next = q.yieldToOverdue(next, eligible)
+		q.waiting = slices.DeleteFunc(q.waiting, func(t *Turn) bool { return t == next })
+		q.holders = append(q.holders, next)
 		close(next.granted)
 	}
+}
+
+// yieldToOverdue returns the oldest op of next's class if it has waited longer than Patience, and otherwise next.
+func (q *Queue) yieldToOverdue(next *Turn, eligible []*Turn) *Turn {
+	oldest := next
+	for _, t := range eligible {
+		if t.ticket.Class == next.ticket.Class && t.ticket.Since.Before(oldest.ticket.Since) {
+			oldest = t
+		}
+	}
+
+	if next.ticket.Urgent || q.now().Sub(oldest.ticket.Since) <= Patience {
+		return next
+	}
+	return oldest
 }
 
 func (q *Queue) isNodeFull(t *Turn) bool {

@@ -8,7 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/internal/turns"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // fill takes a number of turns that must be free.
@@ -26,17 +28,17 @@ func fill(t *testing.T, q *turns.Queue, n int, ticket turns.Ticket) (all []*turn
 
 func TestFreePlaceGoesToUrgentOpThenEmptiestLaneThenOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q turns.Queue
-		fill(t, &q, 2, turns.Ticket{Node: "pve1", Lane: "busy"})
-		others := fill(t, &q, turns.Places-2, turns.Ticket{Node: "pve2"})
+		q := turns.NewQueue(time.Now)
+		fill(t, q, 2, turns.Ticket{Node: "pve1", Storages: "busy"})
+		others := fill(t, q, turns.Places-2, turns.Ticket{Node: "pve2"})
 
 		now := time.Now()
 		served := make(chan string, 4)
 		for name, ticket := range map[string]turns.Ticket{
-			"oldest":     {Node: "pve1", Lane: "busy", Since: now},
-			"newer":      {Node: "pve1", Lane: "busy", Since: now.Add(time.Second)},
-			"other lane": {Node: "pve1", Lane: "idle", Since: now.Add(2 * time.Second)},
-			"urgent":     {Node: "pve1", Lane: "busy", Since: now.Add(3 * time.Second), Urgent: true},
+			"oldest":     {Node: "pve1", Storages: "busy", Since: now},
+			"newer":      {Node: "pve1", Storages: "busy", Since: now.Add(time.Second)},
+			"other lane": {Node: "pve1", Storages: "idle", Since: now.Add(2 * time.Second)},
+			"urgent":     {Node: "pve1", Storages: "busy", Since: now.Add(3 * time.Second), Urgent: true},
 		} {
 			go func() {
 				turn, _ := q.Take(t.Context(), ticket)
@@ -56,18 +58,19 @@ func TestFreePlaceGoesToUrgentOpThenEmptiestLaneThenOldest(t *testing.T) {
 
 func TestBatchInEveryLaneKeepsNoNewerOpOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q turns.Queue
+		q := turns.NewQueue(time.Now)
 		var held []*turns.Turn
 		for i := range turns.Places - 1 {
-			batch := turns.Ticket{Node: "pve1", Lane: strconv.Itoa(i)}
-			held = append(held, fill(t, &q, 1, batch)...)
+			batch := turns.Ticket{Node: "pve1", Storages: strconv.Itoa(i)}
+			held = append(held, fill(t, q, 1, batch)...)
 		}
 
 		served := make(chan string, 2)
-		for _, ticket := range []turns.Ticket{{Node: "pve1", Lane: "0"}, {Node: "pve1", Lane: "keep", Since: time.Now()}} {
+		older := turns.Ticket{Node: "pve1", Storages: "0", Since: time.Now().Add(-time.Second)}
+		for _, ticket := range []turns.Ticket{older, {Node: "pve1", Storages: "keep", Since: time.Now()}} {
 			go func() {
 				turn, _ := q.Take(t.Context(), ticket)
-				served <- ticket.Lane
+				served <- ticket.Storages
 				turn.End()
 			}()
 		}
@@ -80,29 +83,86 @@ func TestBatchInEveryLaneKeepsNoNewerOpOut(t *testing.T) {
 	})
 }
 
+// serve lets some ops wait behind full places, frees one place after a while, and returns the order of their turns.
+func serve(t *testing.T, after time.Duration, tickets map[string]turns.Ticket) (order []string) {
+	t.Helper()
+	q := turns.NewQueue(time.Now)
+	fill(t, q, turns.Places-2, turns.Ticket{Class: op.GuestDestroy, Node: "full"})
+	others := fill(t, q, 2, turns.Ticket{Node: "other"})
+
+	served := make(chan string)
+	for name, ticket := range tickets {
+		go func() {
+			turn, _ := q.Take(t.Context(), ticket)
+			served <- name
+			turn.End()
+		}()
+	}
+	synctest.Wait()
+	clocktest.Pass(after)
+	others[0].End()
+
+	for range tickets {
+		order = append(order, <-served)
+	}
+	return order
+}
+
+func TestOverdueOpIsOnlyOvertakenByOtherClasses(t *testing.T) {
+	for after, want := range map[time.Duration][]string{
+		turns.Patience:               {"new", "stop", "old", "second"},
+		turns.Patience + time.Minute: {"old", "stop", "second", "new"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			now := time.Now()
+			got := serve(t, after, map[string]turns.Ticket{
+				"old":    {Class: op.GuestDestroy, Node: "full", Since: now},
+				"second": {Class: op.GuestDestroy, Node: "full", Since: now.Add(time.Second)},
+				"new":    {Class: op.GuestDestroy, Node: "idle", Since: now.Add(2 * time.Second)},
+				"stop":   {Class: op.GuestStop, Node: "idle", Since: now.Add(3 * time.Second)},
+			})
+			if !slices.Equal(got, want) {
+				t.Errorf("after %s: got %q, want %q", after, got, want)
+			}
+		})
+	}
+}
+
+func TestUrgentOpOvertakesOverdueOpOfItsClass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := serve(t, time.Hour, map[string]turns.Ticket{
+			"tool":   {Class: op.GuestStop, Node: "idle", Since: time.Now()},
+			"person": {Class: op.GuestStop, Node: "idle", Since: time.Now().Add(time.Hour), Urgent: true},
+		})
+		if got[0] != "person" {
+			t.Errorf("got %q, want the person's stop first", got)
+		}
+	})
+}
+
 func TestNodeLeavesLastPlaceToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q turns.Queue
-		fill(t, &q, turns.Places-1, turns.Ticket{Node: "pve1"})
+		q := turns.NewQueue(time.Now)
+		fill(t, q, turns.Places-1, turns.Ticket{Node: "pve1"})
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if turn, waited := q.Take(ctx, turns.Ticket{Node: "pve1", Lane: "another"}); turn != nil || !waited {
+		if turn, waited := q.Take(ctx, turns.Ticket{Node: "pve1", Storages: "another"}); turn != nil || !waited {
 			t.Fatal("one node got all places")
 		}
 
-		fill(t, &q, 1, turns.Ticket{Node: "pve1", Urgent: true})[0].End()
-		fill(t, &q, 1, turns.Ticket{Node: "pve2"})
+		fill(t, q, 1, turns.Ticket{Node: "pve1", Urgent: true})[0].End()
+		fill(t, q, 1, turns.Ticket{Node: "pve2"})
 	})
 }
 
 func TestEndingTurnTwiceFreesOnePlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q turns.Queue
+		q := turns.NewQueue(time.Now)
 		urgent := turns.Ticket{Urgent: true}
-		first := fill(t, &q, turns.Places, urgent)[0]
+		first := fill(t, q, turns.Places, urgent)[0]
 		first.End()
-		fill(t, &q, 1, urgent)
+		fill(t, q, 1, urgent)
 		first.End()
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
