@@ -113,6 +113,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return a.showRequest(requestOutcome{Request: &r}, func(io.Writer, *requests.OpRequest) {})
 	}
 
+	a.warnOfFreeze(ctx, c, v)
 	warnOfKeyEnd(a.Err, keyEnd, v)
 	if f.host.Given() {
 		if err := compareWithHost(ctx, a.Err, f.host, v, nil); err != nil {

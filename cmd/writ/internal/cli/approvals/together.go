@@ -78,6 +78,7 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		said[i] = &v.said
 	}
 	a.warnOfNameless(c, said...)
+	a.warnOfFreeze(ctx, c, open...)
 	warnOfKeyEnd(a.Err, keyEnd, open...)
 
 	if len(open) > signedop.MaxBatch {
