@@ -1,8 +1,10 @@
 package ops
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -68,6 +70,9 @@ const maxKnownFindingsBytes = 16 << 20
 
 func readKnownFindings(path string) (map[string]string, error) {
 	data, err := files.Read(path, maxKnownFindingsBytes) // unlike other texts, it may be empty
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w. Check the path, or create an empty file if you have reviewed no finding yet", err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -60,6 +60,7 @@ func TestAuditNamesEvidenceThatItCantUse(t *testing.T) {
 		{"--seals", seals, "ignored 1 seal"},
 		{"--known-findings", writtest.File(t, "reviewed", "# 2027\nall of them\n"), "line 2 begins with"},
 		{"--known-findings", export, "line 1 begins with"},
+		{"--known-findings", export + ".gone", "create an empty file"},
 	} {
 		code, said := writtest.Run(t, Commands, "audit", "verify", "--export", export, c.flag, c.path)
 		if code == 0 || !strings.Contains(strings.Join(strings.Fields(said), " "), c.want) {
