@@ -10,6 +10,7 @@ import (
 
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // opensStale opens a view that hears of no change until the person has sent one, like a tab that was in the background.
@@ -45,6 +46,15 @@ func (p *person) freezesElsewhere(reason string) {
 	if status := p.posts("/v1/freeze", fmt.Sprintf(`{"reason": %q}`, reason)); status != 200 {
 		p.t.Fatalf("the freeze got status %d", status)
 	}
+}
+
+// strands puts a new guest into the recycle bin, and changes it there. Any request makes writ look at it, which strands it.
+func (s *site) strands(by *person, vmid int, name string) (nonce string) {
+	nonce = s.removes(by, vmid, name)
+	s.Sim.EditGuest(vmid, map[string]string{"cores": "7"})
+	by.posts("/v1/requests", fmt.Sprintf(`{"intent": {"class": "guest-destroy", "target": {"guest": {"type": "qemu", "vmid": %d}}},
+		"reason": "again", "role": "none"}`, vmid))
+	return nonce
 }
 
 func (p *person) cookie() *network.Cookie {
@@ -152,11 +162,7 @@ func TestNoActionRunsAsAnotherPersonOrAfterASignOut(t *testing.T) {
 	actions := everyAction(s.removes(alice, 200, "ci-200"), s.removes(alice, 201, "ci-201"))
 	alice.freezesElsewhere("INC-9")
 
-	// Any request makes writ look at the changed guest, which strands it.
-	s.removes(carol, 202, "ci-202")
-	s.Sim.EditGuest(202, map[string]string{"cores": "7"})
-	carol.posts("/v1/requests", `{"intent": {"class": "guest-destroy", "target": {"guest": {"type": "qemu", "vmid": 202}}},
-		"reason": "again", "role": "none"}`)
+	s.strands(carol, 202, "ci-202")
 
 	for _, a := range actions {
 		a.isRefusedInOldTab(s, bob, carol)
@@ -228,6 +234,26 @@ func TestActionsInAStaleTabSayWhatHappened(t *testing.T) {
 		bob.sees("The freeze has ended")
 	})
 
+	s.part("freeze, after a colleague", func(*testing.T) {
+		opensStale("bin", "Freeze")
+		carol.freezesElsewhere("INC-11")
+		action{opens: "Freeze", field: "Reason", sends: "Freeze now"}.do(bob)
+		bob.sees("bob has frozen writ")
+
+		bob.goes("#/freeze")
+		bob.sees("End both freezes?", "INC-11", "INC-7")
+		action{field: "Why can it end?", sends: "End both freezes"}.do(bob)
+		bob.sees("The freeze has ended")
+	})
+
+	s.part("request again, after a keep", func(*testing.T) {
+		nonce := s.strands(carol, 215, "ci-215")
+		opensStale("guest/215", "Request again")
+		carol.declinesElsewhere(nonce)
+		action{opens: "Request again", sends: "Make the request"}.do(bob)
+		bob.sees("It is no longer stranded")
+	})
+
 	s.part("request, after a colleague", func(*testing.T) {
 		s.addVM(212, "wiki")
 		opensStale("ask/qemu/212", "Recycle bin Yes")
@@ -269,6 +295,24 @@ func TestActionsInAStaleTabSayWhatHappened(t *testing.T) {
 
 		action{opens: "Decline", sends: "Decline for good"}.do(bob)
 		bob.sees("web-111 was destroyed", "Nothing was recorded for you")
+	})
+
+	s.part("decline a running op, after its end", func(*testing.T) {
+		nonce := s.removes(alice, 117, "web-117")
+		hold, err := s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointQueue, Method: "DELETE", Path: "/nodes/*/qemu/117"})
+		bob.must(err)
+		defer hold.Release()
+		bob.approves("#/request/" + nonce)
+		carol.approves("#/request/" + nonce)
+		<-hold.Reached()
+		opensStale("op/"+nonce, "Decline")
+		hold.Release()
+		carol.sees("web-117 was destroyed")
+		carol.rests()
+
+		action{opens: "Decline", sends: "Decline for good"}.do(bob)
+		bob.sees("web-117 was destroyed", "Too late")
+		bob.seesNo("It may still run")
 	})
 
 	s.part("approve together, after a decline", func(*testing.T) {
