@@ -76,7 +76,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	}
 	undo, afterNotice := g.Terms.Undo(), now.Add(g.noticePeriod())
 	left, lost := g.noticeLeft(l.Outage)
-	move(undo > 0, g.Began.Since.Add(undo), MovedByUndo, "the policy now demands "+text.DurationInWords(undo)+" in the recycle bin")
+	move(undo > 0, g.Began.Since.Add(undo), MovedByUndo, "a policy has demanded "+text.DurationInWords(undo)+" in the recycle bin")
 	move(l.Approved() && g.approvedLate(l.ApprovedAt), afterNotice, MovedByApproval, "it was approved late")
 	move(g.InBin() && g.approvedLate(l.UnfrozenAt), afterNotice, MovedByRelease, "the freeze has just ended")
 	move(g.InBin() && g.approvedLate(l.RelaxedAt), afterNotice, MovedByRelease, "the policy has just lowered its demand for a backup")

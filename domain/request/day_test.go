@@ -2,6 +2,7 @@ package request_test
 
 import (
 	"errors"
+	"math"
 	"reflect"
 	"strings"
 	"testing"
@@ -88,7 +89,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 		}, 24, "it was approved late"},
 		"a longer undo": {
 			func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("3d"); w.enforce(w.service) },
-			72, "the policy now demands 3 days",
+			72, "a policy has demanded 3 days",
 		},
 		"a shorter undo": {func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("1h"); w.enforce(w.service) }, 48, ""},
 		"a longer undo, taken back": {func(w *world, r request.Request) {
@@ -98,7 +99,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 				w.enforce(w.service)
 				w.reconcile(w.t)
 			}
-		}, 72, "the policy now demands 3 days"},
+		}, 72, "a policy has demanded 3 days"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWeekWorld(t, func(t *testing.T, w *world) {
@@ -113,6 +114,44 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLongerUndoCountsAlthoughItEndedDuringHostOutage(t *testing.T) {
+	inWeekWorld(t, func(t *testing.T, w *world) {
+		r := w.request()
+		w.host.Do(func(h *hosttest.Host) { h.Failures["Time"] = math.MaxInt })
+		w.setUndo("3d")
+		w.enforce(w.service)
+		told := w.approveBoth(r).RunsAt
+		if !told.After(r.NotBefore) {
+			t.Fatalf("approvers read %s, want a day after %s", told, r.NotBefore)
+		}
+
+		w.setUndo("2d")
+		w.enforce(w.service)
+		w.host.Do(func(h *hosttest.Host) { h.Failures["Time"] = 0 })
+
+		w.passUntil(told.Add(-time.Hour))
+		w.wantState(bin.StateWaiting, "a policy has demanded 3 days")
+		w.passHours(3)
+		w.wantState(bin.StateGone, "")
+	})
+}
+
+func TestLongerUndoFromBeforeTheRequestDoesNotCount(t *testing.T) {
+	inWeekWorld(t, func(t *testing.T, w *world) {
+		for _, undo := range []string{"3d", "2d"} {
+			w.setUndo(undo)
+			w.enforce(w.service)
+		}
+		w.approveBoth(w.request())
+
+		for _, undo := range []string{"1d", "2d"} {
+			w.setUndo(undo)
+			w.enforce(w.service)
+		}
+		w.wantDestroyedIn(48)
+	})
 }
 
 func TestApproverReadsTheRealDay(t *testing.T) {

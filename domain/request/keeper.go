@@ -91,6 +91,8 @@ func (o guestOrder) Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) 
 	return len(o.history.Approvals), since, err
 }
 
+func (o guestOrder) PolicySerial() uint64 { return o.history.Made.PolicySerial }
+
 func (o guestOrder) PredatesRestore() bool { return o.desk.predatesRestore(o.history) }
 
 func (o guestOrder) AwaitsShutdown(ctx context.Context) (bool, error) {

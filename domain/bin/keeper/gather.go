@@ -94,6 +94,9 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	}
 
 	a.gatherTerms(now)
+	if err := a.gatherPastUndo(ctx); err != nil {
+		return err
+	}
 	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
 }
 

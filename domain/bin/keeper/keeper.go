@@ -98,6 +98,8 @@ type Request interface {
 	Plan() op.Plan
 	// Approvals returns the number of approvals, and when they reached the quorum. That time is zero if they haven't.
 	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
+	// PolicySerial identifies the policy under which the request was made.
+	PolicySerial() uint64
 	// PredatesRestore reports whether the request was made before an old copy of the ledger was accepted.
 	PredatesRestore() bool
 	// AwaitsShutdown reports whether the guest's shutdown has not succeeded yet.

@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/refusal"
 )
 
-// This file finds what gives people more time to keep a guest: outages, and decisions that release it.
+// This file finds what gives people more time to keep a guest: outages, past policies, and decisions that release it.
 
 // stableAfter is how long after an outage the service counts as back. A crash before that makes it one long outage.
 const stableAfter = 10 * time.Minute
@@ -81,6 +81,31 @@ func (k *Keeper) watchFreeze(ctx context.Context) {
 		k.watch.unfrozenAt = at
 		k.wakeScheduled()
 	}
+}
+
+// gatherPastUndo applies the longest undo of the policies that have come and gone since the request. People may have read the day that
+// one of them set, although the keeper never recorded it, for example because the host was down.
+// It is enough to check a guest that is due.
+func (a *advance) gatherPastUndo(ctx context.Context) error {
+	g := a.guest
+	if g.State != bin.StateDue || !g.InBin() {
+		return nil
+	}
+
+	for serial := a.request.PolicySerial() + 1; serial < a.policy.Serial(); serial++ {
+		loaded, err := a.cfg.PastPolicy(ctx, serial)
+		if err != nil {
+			return err
+		}
+		past, rejected := gate.Compile(loaded.Policy, serial)
+		if rejected != nil {
+			continue // only an older version could apply it
+		}
+
+		terms := TermsOf(past, a.request.Document(), g.Began.Facts, 0)
+		a.terms.UndoSeconds = max(a.terms.UndoSeconds, terms.UndoSeconds)
+	}
+	return nil
 }
 
 // gatherReleases finds out when people last ended a freeze, or relaxed the backup that the policy demands of the guest.
