@@ -127,8 +127,10 @@ func TestLongerUndoCountsAlthoughItEndedDuringHostOutage(t *testing.T) {
 			t.Fatalf("approvers read %s, want a day after %s", told, r.NotBefore)
 		}
 
-		w.setUndo("2d")
-		w.enforce(w.service)
+		for _, undo := range []string{"1d", "2d"} {
+			w.setUndo(undo)
+			w.enforce(w.service)
+		}
 		w.host.Do(func(h *hosttest.Host) { h.Failures["Time"] = 0 })
 
 		w.passUntil(told.Add(-time.Hour))
