@@ -84,8 +84,7 @@ func (k *Keeper) watchFreeze(ctx context.Context) {
 }
 
 // gatherPastUndo applies the longest undo of the policies that have come and gone since the request. People may have read the day that
-// one of them set, although the keeper never recorded it, for example because the host was down.
-// It is enough to check a guest that is due.
+// one of them set. But the keeper can't record a later day while the host is down, so it checks again when the guest is due.
 func (a *advance) gatherPastUndo(ctx context.Context) error {
 	g := a.guest
 	if g.State != bin.StateDue || !g.InBin() {
@@ -99,7 +98,7 @@ func (a *advance) gatherPastUndo(ctx context.Context) error {
 		}
 		past, rejected := gate.Compile(loaded.Policy, serial)
 		if rejected != nil {
-			continue // only an older version could apply it
+			continue // it was valid in an older version of writ, and its undo is unknown
 		}
 
 		terms := TermsOf(past, a.request.Document(), g.Began.Facts, 0)
