@@ -67,7 +67,7 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	bob.sees("photos is in the recycle bin", "It was removed under alice’s standing order, and needs no approval")
 	bob.seesNo("Approve:", "Don’t approve this", "approved.")
 	bob.isOnAPhone()
-	bob.sees("Switched off")
+	bob.sees("Switched off", "There is no backup") // the page has a longer text until the host has answered
 	bob.needsNoScrolling()
 	bob.looks("request")
 	bob.clicks("Keep it")
