@@ -197,7 +197,11 @@ func (e *Engine) append(l *liveJob, c job.Append) job.AppendDone {
 		}
 	}
 
-	return job.AppendDone(journal.AppendRecord(ctx, e.cfg.Store, c.Nonce.Stream(), c.Record))
+	done := journal.AppendRecord(ctx, e.cfg.Store, c.Nonce.Stream(), c.Record)
+	if done.Outcome == journal.AppendLost {
+		_ = l.losses.Note(e.running, c.Record.Revision, e.cfg.Clock.Wait) // the append is lost, even if the pause ends early
+	}
+	return job.AppendDone(done)
 }
 
 // recordVolumes appends the only event of an attempt's stream of volumes.

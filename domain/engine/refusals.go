@@ -18,7 +18,7 @@ type refusals struct {
 	journal  *journal.Appender
 	identity journal.Identity
 	// flushing makes a flush wait for the one before it, so that Stop leaves all counts on record.
-	flushing sync.Mutex
+	flushing chan struct{} // a mutex would block synctest's clock while an append pauses
 	counting chan struct{} // has an element if there are counts to record
 
 	mu     sync.Mutex // guards what follows
@@ -30,7 +30,7 @@ type refusals struct {
 func newRefusals(store eventstore.Store, identity journal.Identity) *refusals {
 	return &refusals{
 		journal:  journal.NewAppender(store, op.GateStream(identity.Instance)),
-		identity: identity, limit: newRefusalLimit(), counting: make(chan struct{}, 1),
+		identity: identity, limit: newRefusalLimit(), flushing: make(chan struct{}, 1), counting: make(chan struct{}, 1),
 	}
 }
 
@@ -74,8 +74,8 @@ func (r *refusals) count(reason string, n int) {
 
 // flush records the counts. If that fails, they are kept for the next time.
 func (r *refusals) flush(ctx context.Context, now time.Time) error {
-	r.flushing.Lock()
-	defer r.flushing.Unlock()
+	r.flushing <- struct{}{}
+	defer func() { <-r.flushing }()
 
 	r.mu.Lock()
 	counts, from := r.counts, r.from

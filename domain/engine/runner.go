@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/internal/turns"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -29,6 +30,7 @@ type liveJob struct {
 	heldOp     op.Nonce         // see recovery.hold
 	unanswered bool             // the host didn't answer the last question
 	launchErr  error            // of the request, if this job has tried to send it
+	losses     journal.Losses   // a job that loses its claim reads the op, and may claim it again
 
 	voided     context.Context //nolint:containedctx // ends when this instance has voided the op
 	noteVoided context.CancelFunc

@@ -37,6 +37,7 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, no op.No) job.Answer {
 }
 
 func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, no op.No) job.Answer {
+	var losses journal.Losses
 	hasLateNo := false
 	for {
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
@@ -84,7 +85,7 @@ func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, no op.No) job.Answe
 			return a
 		case journal.AppendLost:
 			// Another writer has moved the op on, perhaps by running it.
-			if ctx.Err() == nil {
+			if losses.Note(ctx, recs[0].Revision, e.cfg.Clock.Wait) == nil {
 				continue
 			}
 			fallthrough

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // An Appender appends to a stream that is not an op's, such as the gate's refusals or the policies. Its events
@@ -59,6 +60,7 @@ func (a *Appender) Append(ctx context.Context, correlation, typ string, build fu
 	a.lock <- struct{}{}
 	defer func() { <-a.lock }()
 
+	var losses Losses
 	for {
 		if err := a.findTail(ctx); err != nil {
 			return 0, err
@@ -81,8 +83,8 @@ func (a *Appender) Append(ctx context.Context, correlation, typ string, build fu
 		case AppendLost:
 			// Another writer was faster.
 			a.tailKnown = false
-			if ctx.Err() != nil {
-				return 0, ctx.Err()
+			if err := losses.Note(ctx, rec.Revision, wait.For); err != nil {
+				return 0, err
 			}
 		case AppendRefused, AppendUnknown:
 			a.tailKnown = false

@@ -68,6 +68,7 @@ func (j *Journal[S]) Update(ctx context.Context, decide func(S) (Event, error)) 
 	}
 	defer func() { <-j.lock }()
 
+	var losses Losses
 	for {
 		if err := j.stream.catchUp(ctx, j.store, &j.current); err != nil {
 			return j.current.state, err
@@ -80,8 +81,8 @@ func (j *Journal[S]) Update(ctx context.Context, decide func(S) (Event, error)) 
 		if lost, err := j.append(ctx, e); !lost {
 			return j.current.state, err
 		}
-		if ctx.Err() != nil {
-			return j.current.state, ctx.Err()
+		if err := losses.Note(ctx, j.current.tail.Next, j.clock.Wait); err != nil {
+			return j.current.state, err
 		}
 	}
 }
