@@ -96,23 +96,33 @@ func chunksOf(all histories) []histories {
 }
 
 // inProcess plays seeds in another process. It returns nil if that failed.
-func inProcess(t *testing.T, k kind, seeds ...uint64) (all []outcome) {
+func inProcess(t *testing.T, k kind, seeds ...uint64) []outcome {
+	t.Helper()
+	all, err := playApart(t, k, seeds, *memoryLimit)
+	if err != nil {
+		t.Error(err)
+	}
+	return all
+}
+
+// playApart plays seeds in another process. If that crashes, or a history doesn't end, the error names the seed.
+func playApart(t *testing.T, k kind, seeds []uint64, memory int64) (all []outcome, _ error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "outcomes")
 	defer func() { _ = os.Remove(file) }() // a long run would fill the disk
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=10m",
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=10m", fmt.Sprint("-memory=", memory),
 		fmt.Sprintf("-words=%t", *words), fmt.Sprintf("-chunk=%s,%s,%s", k, strings.Trim(fmt.Sprint(seeds), "[]"), file))
 	cmd.Env = tellable(os.Environ())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Errorf("%s seeds %d: %v\n%s", k, seeds, err, out)
-		return nil
+		seed, rest := lastPlayed(out)
+		return nil, fmt.Errorf("%s seed %d did not end: %w; %s\n%s", k, seed, err, replay(k, seed), rest)
 	}
 	if *words {
 		_, _ = os.Stderr.Write(out)
 	}
 	noError(json.Unmarshal(must(os.ReadFile(file)), &all))
-	return all
+	return all, nil
 }
 
 func (g *gathered) text() []byte {
