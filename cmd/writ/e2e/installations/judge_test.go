@@ -56,7 +56,7 @@ type knowledge struct {
 	status      status
 	standing    standingList
 
-	off           time.Duration // for how long no instance was running
+	downtimes     []downtime
 	worked        time.Duration // for how long an instance led a healthy cluster
 	calm          time.Duration // the part of that since the last interruption
 	interruptions int
@@ -137,7 +137,7 @@ type stay struct {
 	touched     excuse    // why its order may fail
 	grant       *grant
 	undo        time.Duration // the longest that an order or a policy has demanded
-	entered     *reading
+	entered     *time.Time
 	promise     *promise
 	news        *news
 }

@@ -11,11 +11,11 @@ import (
 
 // A reading holds the judge's counters at one time.
 type reading struct {
-	off, worked   time.Duration
+	worked        time.Duration
 	interruptions int
 }
 
-func (w *world) reading() reading { return reading{w.off, w.worked, w.interruptions} }
+func (w *world) reading() reading { return reading{w.worked, w.interruptions} }
 
 // A grant is an approval or a removal under a standing order, after which a guest must go.
 type grant struct {
@@ -89,7 +89,7 @@ func (w *world) judgeProgress(g *guest) {
 		return
 	}
 	if g.entered == nil && !g.orderedAt.IsZero() { // a kept guest can still have its marks
-		g.entered = new(w.reading())
+		g.entered = new(time.Now())
 	}
 	if x != nil && x.since == nil {
 		x.since = new(w.reading())
@@ -97,6 +97,7 @@ func (w *world) judgeProgress(g *guest) {
 	switch p := g.promise; {
 	case !w.mayGo(g) || time.Until(x.notBefore) > longUndo || w.excused(demandedBackup, g.needsBackup):
 		g.promise = nil
+	case p == nil && !w.healthy(): // the notice period after an approval only begins once the cluster is back
 	case p == nil:
 		g.promise = &promise{day: time.Now().Add(g.undo - (w.worked - x.since.worked))}
 	case time.Now().Before(p.day):
@@ -130,8 +131,22 @@ func (w *world) againstShortNotice(g *guest) *objection {
 	if g.entered == nil {
 		return nil
 	}
-	if on := g.goneAt.Sub(g.orderedAt) - (w.off - g.entered.off); on < shortUndo-time.Minute {
+	if on := g.goneAt.Sub(g.orderedAt) - w.offBetween(*g.entered, g.goneAt); on < shortUndo-time.Minute {
 		return &objection{"law 4, short notice", fmt.Sprintf("writ was only running for %s of its wait", on)}
 	}
 	return nil
+}
+
+// A downtime is a time during which no instance was running.
+type downtime struct{ from, until time.Time }
+
+// offBetween returns how long no instance was running between two times. The judge may only see a destroy after the next downtime,
+// because a service finishes its ops while it stops.
+func (w *world) offBetween(from, until time.Time) (off time.Duration) {
+	for _, d := range w.downtimes {
+		if !d.from.Before(from) && d.from.Before(until) {
+			off += min(d.until.Sub(d.from), until.Sub(d.from))
+		}
+	}
+	return off
 }

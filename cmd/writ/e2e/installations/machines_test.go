@@ -142,8 +142,9 @@ func (w *world) kill(in *instance) {
 
 // stayOff lets time pass while no instance is running.
 func (w *world) stayOff(d time.Duration) {
+	from := time.Now()
 	clocktest.Pass(d)
-	w.off += d
+	w.downtimes = append(w.downtimes, downtime{from, time.Now()})
 }
 
 // startAll starts the instances that are off. People look as soon as writ answers.
