@@ -64,9 +64,7 @@ func TestKeepAllIncludesRemovalsOnTheirWay(t *testing.T) {
 	s.addVM(104, "ci-104")
 	s.Remove(104)
 
-	queue, err := s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointQueue, Path: "/nodes/*/storage/*/content", Times: -1})
-	s.must(err)
-	t.Cleanup(queue.Release)
+	release := s.holdCalls(cluster.Fault{Point: cluster.PointQueue, Path: "/nodes/*/storage/*/content"})
 	for vmid := 105; vmid <= 106; vmid++ {
 		s.addVM(vmid, fmt.Sprint("ci-", vmid))
 		r, _ := http.NewRequestWithContext(t.Context(), http.MethodDelete, fmt.Sprint(s.Gateway, "/api2/json/nodes/pve1/qemu/", vmid), nil)
@@ -81,7 +79,7 @@ func TestKeepAllIncludesRemovalsOnTheirWay(t *testing.T) {
 	bob.clicks("Keep all 3")
 	bob.sees("2 guests hadn’t arrived")
 
-	queue.Release()
+	release()
 	bob.sees("ci-104 was kept", "The recycle bin is empty")
 	bob.seesNo("on their way")
 	for vmid := 104; vmid <= 106; vmid++ {
@@ -109,25 +107,22 @@ func startAccident(t *testing.T) (s *site, bob *person, nonces []string) {
 	return s, bob, nonces
 }
 
-// silenceHost holds all calls to the host, until the fault is released.
-func (s *site) silenceHost() *cluster.InjectedFault {
-	silence, err := s.Sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Times: -1})
-	s.must(err)
-	s.T.Cleanup(silence.Release)
-	return silence
+// silenceHost holds all calls to the host, until they are released.
+func (s *site) silenceHost() (release func()) {
+	return s.holdCalls(cluster.Fault{Point: cluster.PointArrival})
 }
 
 func TestKeepAllWaitsNeitherForHostNorForBackups(t *testing.T) {
 	s, bob, _ := startAccident(t)
 	bob.open("/")
-	silence := s.silenceHost()
+	release := s.silenceHost()
 
 	bob.goes("#/bin")
 	bob.sees("Looking…")
 	bob.clicks("Keep all 12")
 	bob.sees("12 of 12 guests are safe", "0 of 12 are done")
 
-	silence.Release()
+	release()
 	bob.sees("12 guests were kept", "The recycle bin is empty")
 	if get[bool](bob, `performance.getEntriesByType('resource').some(e => e.name.includes('/v1/plan'))`) {
 		t.Error("the page has asked for a whole plan")

@@ -16,6 +16,7 @@ import (
 // seesOnFirstScreen checks that a screen shows at least so many whole elements, without scrolling.
 func (p *person) seesOnFirstScreen(width, height int64, selector string, least int) {
 	p.t.Helper()
+	p.settles()
 	p.resizes(emulation.SetDeviceMetricsOverrideParams{Width: width, Height: height, DeviceScaleFactor: 1})
 	whole := get[int](p, `[...document.querySelectorAll(`+quoted(selector)+`)]
 		.filter(e => e.getBoundingClientRect().bottom + scrollY <= innerHeight).length`)

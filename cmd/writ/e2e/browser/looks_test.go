@@ -26,6 +26,7 @@ var themes = []string{"light", "dark"}
 // texts can be read in both themes, and the keyboard reaches everything.
 func (p *person) looks(name string) {
 	p.t.Helper()
+	p.settles()
 	p.resizes(emulation.SetDeviceMetricsOverrideParams{Width: 320, Height: 700, DeviceScaleFactor: 1, Mobile: true})
 	if wide := get[int](p, `document.documentElement.scrollWidth`); wide > 320 {
 		p.t.Errorf("%s scrolls sideways at 320 px: %d px, because of %s",

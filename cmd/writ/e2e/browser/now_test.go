@@ -275,6 +275,7 @@ func TestFocusMovesToResult(t *testing.T) {
 // presses uses a button with the keyboard.
 func (p *person) presses(text string) {
 	p.t.Helper()
+	p.settles()
 	p.until("is on the button "+text, `() => {
 		const button = [...document.querySelectorAll('main button:enabled')].find(b => flat(b.innerText).includes(flat(`+quoted(text)+`)))
 		button?.focus()

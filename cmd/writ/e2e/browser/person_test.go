@@ -31,6 +31,9 @@ type person struct {
 	ctx  context.Context
 	key  webauthn.AuthenticatorID
 
+	beforeOpen func() // runs before each page is loaded; may be nil
+	isHeld     bool   // the test holds the calls of the page, see site.holdCalls
+
 	mu     sync.Mutex // guards faults
 	faults []string
 }
@@ -56,6 +59,7 @@ func newPerson(t *testing.T, site string) *person {
 	_, err := chromedp.Call(ctx, webauthn.Enable, webauthn.EnableParams{})
 	p.must(err)
 	p.takesNewKey()
+	p.countsCalls()
 	return p
 }
 
@@ -152,6 +156,9 @@ func (p *person) goes(address string) {
 // open loads a path of the site.
 func (p *person) open(path string) {
 	p.t.Helper()
+	if p.beforeOpen != nil {
+		p.beforeOpen()
+	}
 	p.do("open "+path, chromedp.Navigate("about:blank"), chromedp.Navigate(p.site+path))
 }
 
@@ -181,6 +188,7 @@ func (p *person) reads() string { return get[string](p, `document.body.innerText
 func (p *person) clicks(text string) {
 	p.t.Helper()
 	for range 10 {
+		p.settles()
 		p.clicksOnce(text)
 		var missed bool
 		p.until("knows whether the click has hit", `() => ({missed: self.missed === true})`, func(got json.RawMessage) error {

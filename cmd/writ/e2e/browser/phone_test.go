@@ -123,6 +123,7 @@ func (p *person) requestsDestroy(vmid int, purge bool) string {
 // needsNoScrolling checks that the whole page, with one closed fold, fits the screen.
 func (p *person) needsNoScrolling() {
 	p.t.Helper()
+	p.settles()
 	page := get[struct {
 		Height, Width, Folds float64
 		Scrolls, ButtonsLast bool

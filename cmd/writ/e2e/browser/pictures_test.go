@@ -92,6 +92,7 @@ func (p *person) isOnAPhone() {
 // isPictured keeps a picture of the screen as it is, for the README.
 func (p *person) isPictured(name string) {
 	p.t.Helper()
+	p.settles()
 	text, err := chromedp.Run(p.ctx, chromedp.CaptureScreenshot())
 	p.must(err)
 	picture, err := png.Decode(bytes.NewReader(text))

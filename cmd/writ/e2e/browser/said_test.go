@@ -143,6 +143,7 @@ func (w *four) theDecisionComesFirst(t *testing.T) {
 // seesAtOnce tells that these elements and the button are on the first screen of a phone.
 func (p *person) seesAtOnce(selector string) {
 	p.t.Helper()
+	p.settles()
 	if below := get[[]string](p, `(() => {
 		const end = document.querySelector('.decide').getBoundingClientRect().top
 		const parts = [...document.querySelectorAll(`+quoted(selector)+`), document.querySelector('.decide button')]

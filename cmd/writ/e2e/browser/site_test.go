@@ -93,6 +93,7 @@ func startSiteWith(t *testing.T, more func(*site) (environ []string), policy str
 		}))
 	}
 	s.writePolicy(policy)
+	s.delayHost()
 	s.Start()
 	return s
 }
@@ -143,6 +144,7 @@ func (s *site) signsIn(name string) *person {
 	p := newPerson(s.T, s.url)
 	s.usesLink(p, name)
 	p.until("is signed in", `() => document.querySelector('#who').innerText === `+quoted(name))
+	p.beforeOpen = s.delayHost
 	s.people = append(s.people, p)
 	return p
 }

@@ -106,6 +106,7 @@ const missedTaps = `(() => {
 // canTapEverything checks that no control covers another, at the browser's present size.
 func (p *person) canTapEverything(view string) {
 	p.t.Helper()
+	p.settles()
 	for _, missed := range get[[]string](p, missedTaps) {
 		p.t.Errorf("%s: %s", view, missed)
 	}
@@ -117,6 +118,7 @@ func (p *person) taps(text string) {
 	find := `[...document.querySelectorAll('button:enabled, a.button')]
 		.findLast(e => [e.innerText, e.ariaLabel ?? ''].some(t => flat(t).startsWith(flat(` + quoted(text) + `))))`
 	p.until("sees the button "+text, `() => Boolean(`+find+`)`)
+	p.settles()
 
 	at := get[struct{ X, Y, Screen float64 }](p, `(r => ({x: r.x + r.width / 2, y: r.y + r.height / 2, screen: innerHeight}))(`+
 		find+`.getBoundingClientRect())`)
@@ -129,6 +131,7 @@ func (p *person) taps(text string) {
 // scrollsTo brings the element that a selector names to the middle of the screen.
 func (p *person) scrollsTo(selector string) {
 	p.t.Helper()
+	p.settles()
 	p.until("scrolls to "+selector, `() => {
 		const e = document.querySelector(`+quoted(selector)+`)
 		e?.scrollIntoView({block: 'center'})
