@@ -15,8 +15,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [outage advice idle parity, documents, simulation, models, kills, planted, race-all, dockerfile reproducible, damage,
-          fuzz, vulnerabilities, systems, package, upgrade]
+        steps: [outage advice idle parity, documents, simulation, late-host, models, kills, planted, race-all, dockerfile reproducible,
+          damage, fuzz, vulnerabilities, systems, package, upgrade]
     runs-on: ubuntu-24.04
     needs: go
     container:

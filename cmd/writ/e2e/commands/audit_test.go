@@ -55,6 +55,7 @@ func runAuditScripts(t *testing.T, byHand bool) {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			startCheaply(env)
+			allowServices(env)
 			env.Setenv("CHECK_OP", script)
 			return requireTools("jq", "ssh-keygen", "sha256sum", "base64", "xxd", "cmp", "comm")
 		},
@@ -66,6 +67,8 @@ func runAuditScripts(t *testing.T, byHand bool) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"cluster":    scriptCluster,
+			"start":      scriptStart,
+			"end":        scriptEnd,
 			"await":      scriptAwait,
 			"grepenv":    scriptGrepEnv,
 			"hangup":     scriptHangup,

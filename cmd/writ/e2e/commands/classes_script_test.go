@@ -80,6 +80,8 @@ func TestClassScript(t *testing.T) {
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"cluster":    scriptCluster,
+			"start":      scriptStart,
+			"end":        scriptEnd,
 			"await":      scriptAwait,
 			"grepenv":    scriptGrepEnv,
 			"sim":        scriptSim,
@@ -230,24 +232,43 @@ func scriptBackup(ts *testscript.TestScript, neg bool, args []string) {
 
 // askSim asks the simulator's own interface, below /sim.
 func askSim(ts *testscript.TestScript, method, path, body string) []byte {
+	answer, err := simOf(ts).ask(method, path, body)
+	ts.Check(err)
+	return answer
+}
+
+// A simClient reaches the own interface of a script's simulator.
+type simClient struct {
+	client *http.Client
+	url    string
+}
+
+func simOf(ts *testscript.TestScript) simClient {
 	pem, err := os.ReadFile(ts.Getenv("SIM_CA_FILE"))
 	ts.Check(err)
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
 		ts.Check(errors.New("no certificate in " + ts.Getenv("SIM_CA_FILE")))
 	}
-	client := &http.Client{
-		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true},
+
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
+	return simClient{client: &http.Client{Transport: transport}, url: ts.Getenv("SIM_URL") + "/sim"}
+}
+
+func (c simClient) ask(method, path, body string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(context.Background(), method, c.url+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
 	}
-	req, err := http.NewRequestWithContext(context.Background(), method, ts.Getenv("SIM_URL")+"/sim"+path, strings.NewReader(body))
-	ts.Check(err)
-	resp, err := client.Do(req)
-	ts.Check(err)
+	resp, err := c.client.Do(req)
+	if err != nil {
+		return nil, err
+	}
 	defer resp.Body.Close()
+
 	answer, err := io.ReadAll(resp.Body)
-	ts.Check(err)
-	if resp.StatusCode > 299 {
-		ts.Fatalf("%s %s: %s %s", method, path, resp.Status, answer)
+	if err == nil && resp.StatusCode > 299 {
+		return nil, fmt.Errorf("%s %s: %s %s", method, path, resp.Status, answer)
 	}
-	return answer
+	return answer, err
 }

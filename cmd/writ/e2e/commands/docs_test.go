@@ -120,7 +120,6 @@ func TestDocsCurlCommands(t *testing.T) {
 	s, err := start(t, c, nil)
 	must(t, err)
 	defer stop(t, s)
-	<-s.Ready()
 	do("sign", "--config", site, "--audience", s.Audience, "--qemu", "101", "--requested-by", "alice", "--reason", "retired",
 		"--key", key, "--yes", "--out", filepath.Join(dir, "web-1.writ"))
 	for i, line := range lines {

@@ -394,7 +394,6 @@ func TestDoctorWithRunningService(t *testing.T) {
 	must(w.T, err)
 	s, err := start(t, c, nil)
 	must(w.T, err)
-	<-s.Ready() // until then it is not ready, and says so
 	findCheck := func(d doctor.Diagnosis, check string) doctor.Finding {
 		i := slices.IndexFunc(d.Checks, func(f doctor.Finding) bool { return f.Check == check })
 		if i < 0 {

@@ -121,7 +121,6 @@ roles:
 	s, err := start(t, c, nil)
 	must(t, err)
 	defer stop(t, s)
-	<-s.Ready()
 	e := everyday{t}
 	e.await("status", "^All is well.\n\nNo request waits for your approval.\n\nThe recycle bin is empty.")
 

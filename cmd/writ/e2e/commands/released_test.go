@@ -16,13 +16,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -159,15 +159,11 @@ func (r *released) serve(t *testing.T) {
 	environ = append(environ, "WRIT_LISTEN=127.0.0.1:0", "WRIT_INSTANCE=next", "WRIT_TOKENS_FILE="+r.path("tokens.yaml"))
 	c, err := config.Load(r.path(config.FileName), environ)
 	must(t, err)
-	s, err := start(t, c, nil)
+	s, err := startUnready(t, c, nil)
 	must(t, err)
 	defer stop(t, s)
 	if !r.ahead {
-		select {
-		case <-s.Ready():
-		case <-time.After(time.Minute):
-			t.Fatal("the service isn't ready after a minute")
-		}
+		sitetest.AwaitReady(t, s)
 	}
 	for _, a := range r.answers {
 		got := r.get(t, s.URL+a.Path)
@@ -393,6 +389,7 @@ func TestUpgrade(t *testing.T) {
 				Files: scripts,
 				Setup: func(env *testscript.Env) error {
 					startCheaply(env)
+					allowServices(env)
 					env.Setenv("PATH", released+string(filepath.ListSeparator)+env.Getenv("PATH"))
 					return nil
 				},

@@ -20,7 +20,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -204,7 +203,18 @@ func newServiceConfig(t *testing.T) *config.Config {
 	return c
 }
 
+// start starts a service, and waits until it is ready.
 func start(t *testing.T, c *config.Config, l net.Listener) (*service.Service, error) {
+	t.Helper()
+	s, err := startUnready(t, c, l)
+	if err == nil {
+		sitetest.AwaitReady(t, s)
+	}
+	return s, err
+}
+
+// startUnready starts a service that may never become ready.
+func startUnready(t *testing.T, c *config.Config, l net.Listener) (*service.Service, error) {
 	t.Helper()
 	return service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Listener: l, Version: "test"})
 }
@@ -253,10 +263,9 @@ func selfSigned(t *testing.T) config.TLS {
 // TestServiceScript runs testdata/service/*.txtar: the service as people run
 // it, on a simulated cluster.
 //
-// Beside the commands of testscript and cluster there are:
+// Beside the commands of testscript, cluster, and those in script_service_test.go, there are:
 //
 //	await FILE REGEXP    wait until a file is there and its text matches
-//	hangup               send SIGHUP to what runs in the background
 //	grepenv VAR FILE RE  set an environment variable to what the first group matches
 //	sim METHOD PATH FILE send the simulator's own interface, below /sim, a file
 //	eventually RE CMD... run a command again and again until its output matches
@@ -317,6 +326,8 @@ func runServiceScripts(t *testing.T, patterns ...string) {
 func serviceCommands() map[string]func(*testscript.TestScript, bool, []string) {
 	return map[string]func(*testscript.TestScript, bool, []string){
 		"cluster":    scriptCluster,
+		"start":      scriptStart,
+		"end":        scriptEnd,
 		"await":      scriptAwait,
 		"hangup":     scriptHangup,
 		"grepenv":    scriptGrepEnv,
@@ -357,6 +368,7 @@ func briefCommandsBy(t *testing.T, plain string) func(*testscript.Env) error {
 	if plain == "" {
 		return func(env *testscript.Env) error {
 			startCheaply(env)
+			allowServices(env)
 			return nil
 		}
 	}
@@ -371,6 +383,7 @@ func briefCommandsBy(t *testing.T, plain string) func(*testscript.Env) error {
 	}
 	return func(env *testscript.Env) error {
 		startCheaply(env)
+		allowServices(env)
 		env.Setenv("PATH", dir+string(filepath.ListSeparator)+env.Getenv("PATH"))
 		return nil
 	}
@@ -392,15 +405,6 @@ func scriptAwait(ts *testscript.TestScript, neg bool, args []string) {
 		if time.Now().After(deadline) {
 			ts.Fatalf("%s never came to match %s; it holds:\n%s", args[0], args[1], text)
 		}
-	}
-}
-
-func scriptHangup(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 0 {
-		ts.Fatalf("usage: hangup")
-	}
-	for _, cmd := range ts.BackgroundCmds() {
-		ts.Check(cmd.Process.Signal(syscall.SIGHUP))
 	}
 }
 

@@ -90,7 +90,6 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 		t.Errorf("passkey confirm: exit code %d: %s", code, &out)
 	}
 
-	<-s.Engine.Ready() // until then, doctor doesn't call the service healthy
 	out.Reset()
 	run(t.Context(), []string{"doctor"}, nil, &out, &out)
 	for _, want := range []string{"it says that it is healthy", cert + ": valid until"} {

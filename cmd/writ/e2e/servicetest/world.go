@@ -139,11 +139,7 @@ func (w *World) TryStart() error {
 func (w *World) Start() {
 	w.T.Helper()
 	sitetest.NoError(w.T, w.TryStart())
-	select {
-	case <-w.Service.Ready():
-	case <-time.After(2 * time.Minute):
-		w.T.Fatal("the service does not become ready")
-	}
+	sitetest.AwaitReady(w.T, w.Service)
 	bubbletest.Tick()
 }
 
@@ -276,7 +272,7 @@ func (w *World) WantSound() {
 	}
 }
 
-// Start starts a service that logs nothing.
+// Start starts a further instance that logs nothing. It doesn't wait until the instance is ready, which a standby never is.
 func Start(t *testing.T, c *config.Config) (*service.Service, error) {
 	t.Helper()
 	return service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Version: "test", Patience: time.Minute})

@@ -79,6 +79,16 @@ func NoError(t *testing.T, err error) {
 	}
 }
 
+// AwaitReady waits until a service is ready, which includes its first comparison with the host.
+func AwaitReady(t *testing.T, s interface{ Ready() <-chan struct{} }) {
+	t.Helper()
+	select {
+	case <-s.Ready():
+	case <-time.After(2 * time.Minute):
+		t.Fatal("the service isn't ready after two minutes")
+	}
+}
+
 // Stop stops a service.
 func Stop(t *testing.T, s interface{ Stop(context.Context) error }) {
 	t.Helper()

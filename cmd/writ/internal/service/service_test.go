@@ -34,7 +34,18 @@ func testConfig(t *testing.T) *config.Config {
 	return c
 }
 
+// startTest starts a service, and waits until it is ready.
 func startTest(t *testing.T, c *config.Config) (*Service, error) {
+	t.Helper()
+	s, err := startUnready(t, c)
+	if err == nil {
+		sitetest.AwaitReady(t, s)
+	}
+	return s, err
+}
+
+// startUnready starts a service that may never become ready.
+func startUnready(t *testing.T, c *config.Config) (*Service, error) {
 	t.Helper()
 	return Start(t.Context(), Options{Config: c, Log: slog.New(slog.DiscardHandler), Version: "test"})
 }
