@@ -25,10 +25,7 @@ func (d *Desk) advisory(ctx context.Context) context.Context {
 // waitingGuests selects the guests that the look at a guest which enters the recycle bin leaves out: those that wait there, of which a
 // CI system has thousands. Entering takes no data, and the destroy's own survey reads every guest.
 func (d *Desk) waitingGuests(ctx context.Context) func(op.Guest) bool {
-	if d.cfg.InBin == nil {
-		return nil
-	}
-	all, err := d.cfg.InBin(ctx)
+	all, err := d.cfg.Views.InBin(ctx)
 	if err != nil {
 		return nil // so the survey reads them all
 	}

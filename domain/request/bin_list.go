@@ -62,7 +62,7 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, usesBinTimeout)
 	defer cancel()
-	streams, _ := d.cfg.Guests(ctx) // the page works without the recycle bin
+	streams, _ := d.cfg.Views.Guests(ctx) // the page works without the recycle bin
 	return slices.ContainsFunc(streams, func(stream string) bool {
 		g, err := d.keeper.Load(ctx, stream)
 		return err == nil && g.InBin()
@@ -94,7 +94,7 @@ func (d *Desk) ListBin(ctx context.Context, by Caller) (all []Recycled, unreadab
 func (d *Desk) listBin(
 	ctx context.Context, by Caller, update func(context.Context, bin.Guest) bin.Guest,
 ) (all []Recycled, unreadable int, _ error) {
-	streams, err := d.cfg.Guests(ctx)
+	streams, err := d.cfg.Views.Guests(ctx)
 	if err != nil {
 		return nil, 0, unavailable("the guests that wait can't be listed yet: %v", err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -1123,9 +1124,9 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 				}
 				clocktest.Pass(time.Minute)
 				w.wantKept(r.Nonce, "we need it")
-				all, err := w.onGuest(t.Context(), 105, time.Time{})
-				if err != nil || len(all) != 2 {
-					t.Errorf("got %d ops, %v; want one that marked the guest, and one that kept it", len(all), err)
+				all, err := requesttest.ScannedViews{Ledger: w.memory}.OnGuest(t.Context(), 105, time.Time{})
+				if err != nil || len(all) != 3 {
+					t.Errorf("got %d ops, %v; want the void destroy, one op that marked the guest, and one that kept it", len(all), err)
 				}
 			})
 		})

@@ -17,7 +17,7 @@ func (d *Desk) BinDay(ctx context.Context, by Caller, target op.Target, role str
 	}
 
 	dr := drafter{
-		desk: d, policy: p, nonce: op.NonceOf(d.cfg.Random()), by: by, spec: Spec{Role: role},
+		desk: d, policy: p, nonce: op.NonceOf(d.cfg.Service.Random()), by: by, spec: Spec{Role: role},
 		intent: op.Intent{Class: op.GuestDestroy, Target: target},
 	}
 	if dr.facts, err = d.cfg.Host.Facts(ctx, target); err != nil {

@@ -70,9 +70,9 @@ func (d *Desk) unfinishedRemovals(ctx context.Context) ([]op.Nonce, error) {
 	defer cancel()
 
 	isGuest := func(t op.Target) bool { return t.Guest != nil }
-	calls, callsErr := d.unfinishedOn(ctx, isGuest)
-	requests, requestsErr := d.cfg.Requests.Open(ctx)
-	ops, opsErr := d.unfinishedOn(ctx, isGuest)
+	calls, callsErr := d.cfg.Views.UnfinishedOn(ctx, isGuest)
+	requests, requestsErr := d.cfg.Views.Requests().Open(ctx)
+	ops, opsErr := d.cfg.Views.UnfinishedOn(ctx, isGuest)
 
 	arrived := d.ordersInBin(ctx)
 	nonces := slices.DeleteFunc(slices.Concat(calls, requests, ops), func(n op.Nonce) bool { return arrived[n] })
@@ -86,11 +86,7 @@ func (d *Desk) unfinishedRemovals(ctx context.Context) ([]op.Nonce, error) {
 
 // ordersInBin only saves reads, so it ignores errors.
 func (d *Desk) ordersInBin(ctx context.Context) map[op.Nonce]bool {
-	if d.cfg.InBin == nil {
-		return nil
-	}
-
-	guests, _ := d.cfg.InBin(ctx)
+	guests, _ := d.cfg.Views.InBin(ctx)
 	orders := make(map[op.Nonce]bool)
 	for _, g := range guests {
 		orders[g.Request] = true

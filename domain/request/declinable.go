@@ -69,7 +69,7 @@ func (d *Desk) newOrderSearch(by Caller, guest string) *orderSearch {
 
 // list reads the unfinished orders first, so that it can't miss one that ends meanwhile.
 func (s *orderSearch) list(ctx context.Context) ([]op.Nonce, error) {
-	unfinished, err := s.desk.unfinishedOn(ctx, func(t op.Target) bool { return t.Guest != nil }) // a target doesn't show the name
+	unfinished, err := s.desk.cfg.Views.UnfinishedOn(ctx, func(t op.Target) bool { return t.Guest != nil }) // a target doesn't show the name
 	if err != nil {
 		return nil, err
 	}
@@ -81,10 +81,7 @@ func (s *orderSearch) list(ctx context.Context) ([]op.Nonce, error) {
 
 func (s *orderSearch) listUnsuccessful(ctx context.Context) ([]op.Nonce, error) {
 	cfg := s.desk.cfg
-	if cfg.Unsuccessful == nil {
-		return nil, nil
-	}
-	return cfg.Unsuccessful(ctx, s.guest, cfg.Clock.Now().Add(-gate.MaxLifetime))
+	return cfg.Views.Unsuccessful(ctx, s.guest, cfg.Clock.Now().Add(-gate.MaxLifetime))
 }
 
 func (s *orderSearch) read(ctx context.Context, n op.Nonce) (*foundOrder, error) {
@@ -171,10 +168,10 @@ func (o *foundOrder) isUndeclinedSpentCall() bool {
 // isSuperseded reports whether a tool's repeat has run, or takes the no in this order's place. An approved writ can be submitted
 // again, so that needs its own no.
 func (s *orderSearch) isSuperseded(ctx context.Context, o *foundOrder) (bool, error) {
-	if o.Call == nil || s.desk.cfg.Repeats == nil {
+	if o.Call == nil {
 		return false, nil
 	}
-	repeats, err := s.desk.cfg.Repeats(ctx, o.Call.Client, o.Op.Nonce)
+	repeats, err := s.desk.cfg.Views.Repeats(ctx, o.Call.Client, o.Op.Nonce)
 	if err != nil {
 		return false, err
 	}

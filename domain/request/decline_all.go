@@ -39,25 +39,25 @@ func (s *sweep) initTerm(ctx context.Context, epoch uint64) {
 	defer cancel()
 
 	s.failed = s.desk.initTerm(brief, epoch)
-	if s.failed == nil || s.desk.cfg.AwaitRequests == nil {
+	if s.failed == nil {
 		return
 	}
 
 	s.declineOpen(ctx) // the ops in flight don't wait for that view
-	if s.desk.cfg.AwaitRequests(brief) == nil {
+	if s.desk.cfg.Views.AwaitRequests(brief) == nil {
 		s.failed = s.desk.initTerm(brief, epoch)
 	}
 }
 
 func (s *sweep) run(ctx context.Context) {
 	s.declineOpen(ctx)
-	if s.waits || s.desk.cfg.Attempted == nil {
+	if s.waits {
 		return
 	}
 
 	// This comes second, because it is slower, and an open order can become one of these.
 	cfg := s.desk.cfg
-	attempted, err := cfg.Attempted(ctx, s.vmid, cfg.Clock.Now().Add(-gate.MaxLifetime))
+	attempted, err := cfg.Views.Attempted(ctx, s.vmid, cfg.Clock.Now().Add(-gate.MaxLifetime))
 	if err != nil {
 		s.unlisted = unavailable("an order that has failed without effect can run again, and such orders can't be listed: %v. "+
 			"If you know of one, cancel it with writ void", err)
@@ -159,19 +159,11 @@ func (s *sweep) listUnfinished(ctx context.Context) []op.Nonce {
 	ctx, cancel := context.WithTimeout(ctx, unfinishedTimeout)
 	defer cancel()
 
-	nonces, err := s.desk.unfinishedOn(ctx, func(t op.Target) bool { return t.Owner() == s.vmid })
+	nonces, err := s.desk.cfg.Views.UnfinishedOn(ctx, func(t op.Target) bool { return t.Owner() == s.vmid })
 	if err != nil && s.failed == nil {
 		s.failed = unavailable("the calls and operations can't be listed: %v. If you know of one, cancel it with writ void", err)
 	}
 	return nonces
-}
-
-// unfinishedOn lists at least the open calls and the ops in flight on some targets. The backlog of other targets must not delay a no.
-func (d *Desk) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
-	if d.cfg.UnfinishedOn == nil {
-		return nil, nil
-	}
-	return d.cfg.UnfinishedOn(ctx, wanted)
 }
 
 func (s *sweep) declineEach(ctx context.Context, nonces []op.Nonce) {

@@ -5,154 +5,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
-	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/internal/diskspace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request/internal/batch"
 )
 
-// An Engine runs and voids ops.
-type Engine interface {
-	keeper.Engine
-	job.Adviser
-	Void(ctx context.Context, n op.Nonce, no op.No) job.Answer
-	// Blocker returns the op with an unknown outcome that holds a target; empty if there is none.
-	Blocker(t op.Target) op.Nonce
-	// Unresolved lists the ops whose outcome recovery has not found yet.
-	Unresolved() []job.Answer
-	// Waiting says what each op in recovery waits for.
-	Waiting() map[op.Nonce]string
-}
-
-// A Host shows targets.
-type Host interface {
-	TargetReader
-	keeper.Host
-	// ReadAhead begins a request's look with several reads at once.
-	ReadAhead(ctx context.Context, in op.Intent, skip host.Skip)
-	PlanSkipping(ctx context.Context, in op.Intent, skip host.Skip) (op.Plan, error)
-	// SetupObstacles returns the obstacles that come from how the service is set up, such as missing rights.
-	SetupObstacles(ctx context.Context, in op.Intent) op.Obstacles
-}
-
-// A Lister lists requests and the calls at the gateway. It may lag behind the ledger.
-type Lister interface {
-	// List returns a page of the requests of a caller, or of all if of is empty, and where the next page begins. Open
-	// requests come first, then the newest. The page covers every event on record.
-	List(ctx context.Context, of string, q Query) (page []op.Nonce, next string, err error)
-	// Open returns at least all requests that are open when it is called.
-	Open(ctx context.Context) ([]op.Nonce, error)
-	// WithPrefix returns the nonces of the requests and calls that begin with some digits.
-	WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error)
-	// Call returns the call with a nonce; nil if there is none.
-	Call(ctx context.Context, n op.Nonce) (*client.Order, error)
-}
-
-// Config is what a desk needs. Only the limits and the members that say so are optional. A desk works without those, but leaving out
-// one from the group "Saying no" silently weakens a no.
-type Config struct {
-	// The desk's tools.
-
-	Identity journal.Identity
-	Store    eventstore.Store
-	Policies engine.Policies
-	Engine   Engine
-	Host     Host
-	Clock    journal.Clock
-	// Random returns 128 unpredictable random bits for a nonce.
-	Random func() op.Claim
-	// CheckSpace returns why nothing more should be recorded, or nil.
-	CheckSpace func() error
-	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
-	Go func(func())
-
-	// Lists of requests and ops.
-
-	Requests Lister
-	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
-	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
-	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
-	Guests func(ctx context.Context) ([]string, error)
-	// Ended returns those of some orders whose status a view has stored. Optional.
-	Ended func(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
-	// Rollbacks correct the answers about orders that may have run after a backup. Optional.
-	Rollbacks Rollbacks
-	// LateCalls returns the contested tasks of each order, oldest first. They only correct its status. Optional.
-	LateCalls func(ctx context.Context) map[op.Nonce][]op.Contested
-
-	// Saying no. These let a decline or keep reach every order that it is meant for, and outlast a restore.
-
-	// AwaitRequests waits until the view behind Requests is built. Optional: without it, a keep fails during that build.
-	AwaitRequests func(ctx context.Context) error
-	// OpsIn lists the ops on a guest that began since a time, and are in a state. It may lag behind the ledger.
-	// Optional: without it, readers don't learn of declined calls, or that another op has destroyed a request's guest.
-	OpsIn func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
-	// UnfinishedOn lists at least the gateway's open calls and the ops in flight, on the targets that a filter accepts. It includes
-	// the orders whose target it doesn't know. Optional: without it, a keep doesn't decline them.
-	UnfinishedOn func(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error)
-	// Attempted lists the ops on a guest, its volumes or its backups that began since a time, and are in flight or have failed without
-	// effect. It covers every event on record, or fails. Optional: without it, a keep doesn't decline the failed ones.
-	Attempted func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
-	// Unsuccessful lists the ops on the guests with a name or VMID that began since a time, and haven't succeeded, newest first. It
-	// covers every event on record, or fails. Optional: without it, only an id finds an order that is spent.
-	Unsuccessful func(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error)
-	// Repeats is client.Book.Repeats. Optional: without it, a no doesn't end a tool's repeat that is already under way.
-	Repeats func(ctx context.Context, client string, n op.Nonce) ([]op.Nonce, error)
-	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional: without it, a restore
-	// of an older ledger undoes a keep.
-	Witness func(ctx context.Context, stream string, revision uint64) error
-
-	// The recycle bin.
-
+// Options are the choices about a desk. The zero value works.
+type Options struct {
 	// Bin means that this service has a recycle bin, which needs a service user.
 	Bin bool
-	// InBin returns the guests in the recycle bin by VMID, as the ledger has them now. Optional: without it, a removal reads them all
-	// from the host.
-	InBin func(ctx context.Context) (map[int]*bin.Guest, error)
-	// Detacher is optional: see keeper.Config.
-	Detacher host.Detacher
-	// Pins and AllUpgraded are optional: see keeper.Config.
-	Pins        host.PinReader
-	AllUpgraded func() error
-	// ReadMarks is Host.ReadGuest for the comparison after a restore. It leaves out the marks of other installations. It is optional.
-	ReadMarks func(ctx context.Context, target op.Target) (op.Observed, error)
-
-	// Outages, which extend the time in which people can keep a guest. Without MaxPause and CheckLists, some go unnoticed.
-
-	// AliveAt is when the service last worked before this process, and SaveAliveAt saves that for the next one. Optional: without
-	// them, every restart counts as a long outage.
-	AliveAt     time.Time
-	SaveAliveAt func(now time.Time)
-	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
+	// Go runs a function in the background. Without it, Reconcile waits for a guest whose host hangs.
+	Go func(func())
+	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. With 0, none counts.
 	MaxPause time.Duration
-	// CheckLists returns why the views have stopped, or nil. People then get no notices about the recycle bin, and can't list it. So
-	// that time counts as an outage. Optional.
-	CheckLists func() error
-
-	// Standing orders and their freeze.
-
-	// StandingOrders is only needed for removals under standing orders.
-	StandingOrders engine.StandingOrders
-	// Frozen returns why nothing may be destroyed unattended, or nil.
-	Frozen func(ctx context.Context) error
-	// UnfrozenAt is optional: see keeper.Config.
-	UnfrozenAt func(ctx context.Context) (time.Time, error)
-	// FrozenAt returns when the present freeze began. Optional.
-	FrozenAt func(ctx context.Context) (time.Time, error)
-
-	// Limits.
 
 	// These limit the open requests plus those of the last hour, so that a caller can't fill the disk by making and
 	// withdrawing requests.
@@ -163,10 +36,25 @@ type Config struct {
 	WaitingPerCaller int // 0: 1,000
 }
 
+// A config holds the arguments of NewDesk.
+type config struct {
+	Options
+
+	Identity       journal.Identity
+	Store          eventstore.Store
+	Clock          journal.Clock
+	Policies       engine.Policies
+	Engine         Engine
+	Host           Host
+	Views          Views
+	StandingOrders StandingOrders
+	Service        Service
+}
+
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its
 // methods may be called concurrently. Call [Desk.Reconcile] every [ReconcileEvery].
 type Desk struct {
-	cfg       Config
+	cfg       config
 	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
 	// restoreSlots are the hostSlots of restores, which must not queue behind plans that wait for a backup server.
@@ -196,19 +84,12 @@ const (
 	hostTimeout           = time.Minute
 )
 
-// NewDesk returns a desk.
-func NewDesk(cfg Config) (*Desk, error) {
-	required := []bool{
-		cfg.Store != nil, cfg.Policies != nil, cfg.Engine != nil, cfg.Host != nil, cfg.Requests != nil, cfg.OnGuest != nil,
-		cfg.Guests != nil, cfg.Clock != nil, cfg.Random != nil, cfg.CheckSpace != nil, cfg.Frozen != nil,
-	}
-	if slices.Contains(required, false) {
-		return nil, errors.New("request: Store, Policies, Engine, Host, Requests, OnGuest, Guests, Clock, Random, " +
-			"CheckSpace and Frozen are required")
-	}
-	if cfg.Pins != nil && cfg.AllUpgraded == nil {
-		return nil, errors.New("request: Pins needs AllUpgraded")
-	}
+// NewDesk returns a desk. Its parts are arguments, so that a missing one doesn't compile.
+func NewDesk(
+	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
+	views Views, orders StandingOrders, service Service, opts Options,
+) (*Desk, error) {
+	cfg := config{opts, who, store, clock, policies, ops, cluster, views, orders, service}
 	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {
 		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",
 			cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
@@ -259,7 +140,7 @@ func (d *Desk) hostSlotsOf(name string, c op.Class) chan struct{} {
 
 // opsSince returns the ops on a request's guest that may have ended since the request was being made.
 func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
-	return d.cfg.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-hostTimeout-d.cfg.Engine.MaxClockSkew()))
+	return d.cfg.Views.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-hostTimeout-d.cfg.Engine.MaxClockSkew()))
 }
 
 // leaderEpoch returns the epoch in which this instance leads, or an error if it doesn't.
@@ -294,7 +175,7 @@ func (d *Desk) acceptingEpochFor(class op.Class) (uint64, error) {
 		why := fmt.Sprintf("launching is stopped, and so are requests: %v; nothing was done", s.Suspended)
 		return 0, &UnavailableError{Why: why, Halted: s.IsHalted()}
 	}
-	if err := diskspace.ForClass(class, d.cfg.CheckSpace()); err != nil {
+	if err := diskspace.ForClass(class, d.cfg.Service.CheckSpace()); err != nil {
 		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
 	}
 	return epoch, nil

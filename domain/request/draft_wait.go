@@ -91,7 +91,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 
 	w.wait = max(spec.In, undo)
 	if w.setAside == "" {
-		w.setAside = op.NonceOf(d.cfg.Random())
+		w.setAside = op.NonceOf(d.cfg.Service.Random())
 	}
 	return w, nil
 }

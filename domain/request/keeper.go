@@ -19,9 +19,10 @@ func (d *Desk) newKeeper() *keeper.Keeper {
 	c := d.cfg
 	return keeper.New(keeper.Config{
 		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
-		Desk: keepersDesk{d}, OnGuest: c.OnGuest, Guests: c.Guests, Witness: c.Witness, Bin: c.Bin, Frozen: c.Frozen,
-		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause, Detacher: c.Detacher,
-		UnfrozenAt: c.UnfrozenAt, PastPolicy: d.loadPolicy, Batch: batch.Since, Go: c.Go, Pins: c.Pins, AllUpgraded: c.AllUpgraded,
+		Detacher: c.Host, Pins: c.Host, Desk: keepersDesk{d}, PastPolicy: d.loadPolicy, Batch: batch.Since,
+		OnGuest: c.Views.OnGuest, Guests: c.Views.Guests, Frozen: c.StandingOrders.CheckNotFrozen, UnfrozenAt: c.StandingOrders.UnfrozenAt,
+		Witness: c.Service.Witness, AllUpgraded: c.Service.CheckAllUpgraded, AliveAt: c.Service.AliveAt(), SaveAliveAt: c.Service.SaveAliveAt,
+		Bin: c.Bin, Go: c.Go, MaxPause: c.MaxPause,
 	})
 }
 

@@ -39,7 +39,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 
 	n := spec.Nonce
 	if n == "" {
-		n = op.NonceOf(d.cfg.Random())
+		n = op.NonceOf(d.cfg.Service.Random())
 	} else if h, err := d.load(ctx, n); !errors.Is(err, ErrNotFound) {
 		if err != nil {
 			return Request{}, err

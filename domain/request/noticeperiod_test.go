@@ -38,7 +38,7 @@ func TestNoticePeriodAddsUpAcrossOutages(t *testing.T) {
 				for ; w.host.See(105).Found && worked < 60; worked++ {
 					if worked%c.hoursOn == 0 {
 						if c.takeover {
-							w.saveAliveAt(time.Time{})
+							process{w: w}.SaveAliveAt(time.Time{})
 						}
 						w.switchOff(c.off)
 					}

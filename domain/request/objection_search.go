@@ -52,13 +52,10 @@ func withOwnKeepLast(all []*No) []*No {
 // earlierOrders lists a target's orders that may have a no. No view lists the ops on a volume, so it lists the volume's newest
 // requests. A no to another backup of the same prune is no objection, so those aren't read.
 func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, error) {
-	if t.Guest != nil && d.cfg.Unsuccessful != nil {
+	if t.Guest != nil {
 		ctx, cancel := context.WithTimeout(ctx, objectionsTimeout)
 		defer cancel()
-		return d.cfg.Unsuccessful(ctx, strconv.Itoa(t.Guest.VMID), time.Time{})
-	}
-	if t.Guest != nil && d.cfg.OpsIn != nil {
-		return d.cfg.OpsIn(ctx, op.StateVoided, t.Guest.VMID, time.Time{})
+		return d.cfg.Views.Unsuccessful(ctx, strconv.Itoa(t.Guest.VMID), time.Time{})
 	}
 
 	q := Query{Guest: strconv.Itoa(t.Owner()), Volume: t.Volume, Limit: MaxPage}
@@ -185,7 +182,7 @@ func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) (in Streams, visib
 		return in, s.by.mayRead(in.Request), nil
 	}
 
-	in.Call, err = s.desk.cfg.Requests.Call(ctx, n)
+	in.Call, err = s.desk.cfg.Views.Requests().Call(ctx, n)
 	return in, s.by.ReadsAll && err == nil, err
 }
 
@@ -196,7 +193,7 @@ func (s *noSearch) dropEndedOnGuest(ctx context.Context, vmid int) {
 	}
 
 	oldest := slices.MinFunc(s.found, oldestFirst)
-	later, err := s.desk.cfg.OnGuest(ctx, vmid, oldest.At)
+	later, err := s.desk.cfg.Views.OnGuest(ctx, vmid, oldest.At)
 	s.noteError(err)
 	s.dropEndedBy(ctx, later)
 }

@@ -9,7 +9,7 @@ func (d *Desk) ListOpen(ctx context.Context) ([]Request, error) {
 		return nil, err
 	}
 
-	nonces, err := d.cfg.Requests.Open(ctx)
+	nonces, err := d.cfg.Views.Requests().Open(ctx)
 	if err != nil {
 		return nil, unavailable("the open requests can't be listed: %v", err)
 	}

@@ -26,8 +26,8 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	}
 	ctx = batch.Since(ctx, d.cfg.Clock.Now())
 	p, unread := d.policy(ctx) // which reads the ledger
-	if unread == nil && d.cfg.CheckLists != nil {
-		unread = d.cfg.CheckLists()
+	if unread == nil {
+		unread = d.cfg.Service.CheckViews()
 	}
 	if unread != nil {
 		d.keeper.MarkDown()

@@ -42,10 +42,6 @@ func (d *Desk) voidRepeats(ctx context.Context, n op.Nonce, no op.No) (unstopped
 
 // repeatsOf returns the orders by which a client of the gateway has repeated one that was attempted or has a late no, oldest first.
 func (d *Desk) repeatsOf(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
-	if d.cfg.Repeats == nil {
-		return nil, nil
-	}
-
 	o, err := d.loadOp(ctx, n)
 	if err != nil {
 		return nil, journal.Redact(n, err)
@@ -61,9 +57,9 @@ func (d *Desk) repeatsOf(ctx context.Context, n op.Nonce) ([]op.Nonce, error) {
 	case h.Made != nil && h.hasWait(): // its guest is kept, and that bars the repeats
 		return nil, nil
 	case h.Made != nil:
-		return d.cfg.Repeats(ctx, h.Made.AskedBy, n)
+		return d.cfg.Views.Repeats(ctx, h.Made.AskedBy, n)
 	case o.Started.Standing != nil:
-		return d.cfg.Repeats(ctx, o.Started.SubmittedBy, n)
+		return d.cfg.Views.Repeats(ctx, o.Started.SubmittedBy, n)
 	}
 	return nil, nil
 }
@@ -83,16 +79,12 @@ func (d *Desk) repeatsOfUnclaimed(ctx context.Context, n op.Nonce) ([]op.Nonce, 
 	if err != nil || call == nil {
 		return nil, err
 	}
-	return d.cfg.Repeats(ctx, call.Client, n)
+	return d.cfg.Views.Repeats(ctx, call.Client, n)
 }
 
 // hasSuccessfulRepeat reports whether the record proves that a repeat of a call has succeeded. A no to that call then prevents nothing.
 func (d *Desk) hasSuccessfulRepeat(ctx context.Context, call *client.Order) bool {
-	if d.cfg.Repeats == nil {
-		return false
-	}
-
-	repeats, _ := d.cfg.Repeats(ctx, call.Client, call.Nonce)
+	repeats, _ := d.cfg.Views.Repeats(ctx, call.Client, call.Nonce)
 	return slices.ContainsFunc(repeats, func(n op.Nonce) bool {
 		o, err := d.loadOp(ctx, n)
 		return err == nil && o.State == op.StateSucceeded
@@ -101,7 +93,7 @@ func (d *Desk) hasSuccessfulRepeat(ctx context.Context, call *client.Order) bool
 
 // callOf returns the call at the gateway with which an order began; nil if there is none.
 func (d *Desk) callOf(ctx context.Context, n op.Nonce) (*client.Order, error) {
-	call, err := d.cfg.Requests.Call(ctx, n)
+	call, err := d.cfg.Views.Requests().Call(ctx, n)
 	if err != nil {
 		return nil, unavailable("the gateway's calls can't be read: %v", journal.Redact(n, err))
 	}

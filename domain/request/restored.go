@@ -81,7 +81,7 @@ func (d *Desk) refreshStranded(ctx context.Context, epoch uint64) {
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 
-	streams, _ := d.cfg.Guests(ctx)
+	streams, _ := d.cfg.Views.Guests(ctx)
 	for _, stream := range streams {
 		if g, err := d.keeper.Load(ctx, stream); err == nil && g.State == bin.StateStranded {
 			_ = d.keeper.Refresh(ctx, epoch, stream)
@@ -136,13 +136,10 @@ func (d *Desk) findOffline(ctx context.Context) (func(vmid int) bool, error) {
 
 // compareAgain reads a guest, and brings its stream up to date.
 func (d *Desk) compareAgain(ctx context.Context, epoch uint64, target op.Target) (g bin.Guest, _ op.Observed, _ error) {
-	read, stream := d.cfg.ReadMarks, bin.StreamOf(target)
-	if read == nil {
-		read = d.cfg.Host.ReadGuest
-	}
+	stream := bin.StreamOf(target)
 	brief, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	seen, err := read(brief, target)
+	seen, err := d.cfg.Host.ReadOwnMarks(brief, target)
 	if err != nil {
 		return g, seen, err
 	}

@@ -44,7 +44,7 @@ func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, 
 		Reason: spec.Reason, ValidFor: spec.ValidFor, Strict: spec.Strict, Means: spec.Means,
 	}
 	spec.Intent.Params.ForceStop, spec.Intent.Params.Timeout = nil, nil
-	first, stopped, err := d.buildRequest(ctx, epoch, op.NonceOf(d.cfg.Random()), by, stop)
+	first, stopped, err := d.buildRequest(ctx, epoch, op.NonceOf(d.cfg.Service.Random()), by, stop)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -74,7 +74,7 @@ func (d *Desk) forcedRemovalAfter(ctx context.Context, n op.Nonce) (op.Nonce, er
 	defer cancel()
 
 	isSameGuest := func(t op.Target) bool { return t.Key() == stop.Intent.Target.Key() }
-	unfinished, err := d.unfinishedOn(ctx, isSameGuest) // first, because a call can become a request
+	unfinished, err := d.cfg.Views.UnfinishedOn(ctx, isSameGuest) // first, because a call can become a request
 	if err != nil {
 		return "", err
 	}

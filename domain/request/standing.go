@@ -73,9 +73,6 @@ func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftR
 
 // standingRecord reads the standing order of a request.
 func (d *Desk) standingRecord(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
-	if d.cfg.StandingOrders == nil {
-		return gate.StandingRecord{}, unavailable("this service has no standing orders")
-	}
 	r, err := d.cfg.StandingOrders.Record(ctx, order)
 	if err != nil {
 		return r, unavailable("its standing order can't be read: %v", journal.Redact(order, err))

@@ -14,7 +14,8 @@ import (
 )
 
 func (d *Desk) loader() Loader {
-	return Loader{Store: d.cfg.Store, StandingOrders: d.cfg.StandingOrders, Frozen: d.cfg.Frozen, Rollbacks: d.cfg.Rollbacks}
+	c := d.cfg
+	return Loader{Store: c.Store, StandingOrders: c.StandingOrders, Frozen: c.StandingOrders.CheckNotFrozen, Rollbacks: c.Service.Rollbacks()}
 }
 
 // Status returns the status of an order that the caller may see, with or without a request.
@@ -46,7 +47,7 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 func (d *Desk) loadOrder(ctx context.Context, by Caller, n op.Nonce) (Streams, error) {
 	in, err := d.loader().Load(ctx, n)
 	if err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
-		in.Call, err = d.cfg.Requests.Call(ctx, n)
+		in.Call, err = d.cfg.Views.Requests().Call(ctx, n)
 	}
 
 	if err != nil && !isCorrupt(err) {
@@ -71,12 +72,12 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	}
 
 	if len(in.Op.Launches) > 0 {
-		in.LateCalls = d.lateCalls(ctx)[in.Op.Nonce]
+		in.LateCalls = d.cfg.Views.LateCalls(ctx)[in.Op.Nonce]
 	}
 
 	in.Halt = d.halt()
-	if in.Frozen && d.cfg.FrozenAt != nil {
-		in.FrozenAt, _ = d.cfg.FrozenAt(ctx) // the wait then counts from the order's approval
+	if in.Frozen {
+		in.FrozenAt, _ = d.cfg.StandingOrders.FrozenAt(ctx) // the wait then counts from the order's approval
 	}
 
 	switch h := in.Request; {
@@ -109,10 +110,10 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 
 // opThatDestroyedGuest returns the op that has destroyed a guest since a time; empty if none is known.
 func (d *Desk) opThatDestroyedGuest(ctx context.Context, t op.Target, since time.Time) op.Nonce {
-	if t.Guest == nil || d.cfg.OpsIn == nil {
+	if t.Guest == nil {
 		return ""
 	}
-	nonces, _ := d.cfg.OpsIn(ctx, op.StateSucceeded, t.Guest.VMID, since) // approvers still see the obstacles on the host
+	nonces, _ := d.cfg.Views.OpsIn(ctx, op.StateSucceeded, t.Guest.VMID, since) // approvers still see the obstacles on the host
 	for _, n := range nonces {
 		o, err := d.loadOp(ctx, n)
 		if err == nil && o.State == op.StateSucceeded && o.Started.Class == op.GuestDestroy {
@@ -176,7 +177,7 @@ func (d *Desk) whyCloneStays(ctx context.Context, volume string) Hold {
 
 // WithPrefix is Lister.WithPrefix. The caller may not be allowed to see the orders.
 func (d *Desk) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
-	return d.cfg.Requests.WithPrefix(ctx, prefix)
+	return d.cfg.Views.Requests().WithPrefix(ctx, prefix)
 }
 
 // A StatusChange is what another policy would do to a waiting order.
@@ -192,7 +193,7 @@ func (d *Desk) Preview(ctx context.Context, other *gate.Policy) (all []StatusCha
 	if err != nil {
 		return nil, err
 	}
-	nonces, err := d.cfg.Requests.Open(ctx)
+	nonces, err := d.cfg.Views.Requests().Open(ctx)
 	if err != nil {
 		return nil, unavailable("the open requests can't be listed: %v", err)
 	}

@@ -1,7 +1,6 @@
 package request
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -14,14 +13,6 @@ type LateCall struct {
 	Attempt int       `json:"attempt"`
 	UPID    string    `json:"upid" doc:"The host's task."`
 	At      time.Time `json:"at" doc:"When writ noticed it."`
-}
-
-// lateCalls returns the contested tasks of all orders.
-func (d *Desk) lateCalls(ctx context.Context) map[op.Nonce][]op.Contested {
-	if d.cfg.LateCalls == nil {
-		return nil
-	}
-	return d.cfg.LateCalls(ctx)
 }
 
 // addLateCalls corrects the status of an order whose call has reached the host after its attempt had ended.

@@ -70,7 +70,7 @@ func (in *Streams) Exists() bool {
 type Loader struct {
 	Store          journal.Ledger
 	StandingOrders engine.StandingOrders
-	Frozen         func(ctx context.Context) error // see Config
+	Frozen         func(ctx context.Context) error // see StandingOrders.CheckNotFrozen
 	Rollbacks      Rollbacks
 }
 

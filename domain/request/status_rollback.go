@@ -98,16 +98,16 @@ func (all Rollbacks) mayChange(e Ended) bool {
 }
 
 // RestoredAt returns when people last accepted an older copy of the ledger; zero if they never did.
-func (d *Desk) RestoredAt() time.Time { return d.cfg.Rollbacks.LastAt() }
+func (d *Desk) RestoredAt() time.Time { return d.cfg.Service.Rollbacks().LastAt() }
 
 // MayHaveRun is [Rollbacks.MayHaveRun] for a nonce, which need not be on record. The audience is that of the caller's file, or empty.
 func (d *Desk) MayHaveRun(ctx context.Context, n op.Nonce, audience string) (bool, error) {
-	if len(d.cfg.Rollbacks) == 0 {
+	if len(d.cfg.Service.Rollbacks()) == 0 {
 		return false, nil
 	}
 
 	t, err := d.loadTimeline(ctx, n, audience)
-	return err == nil && d.cfg.Rollbacks.MayHaveRun(t), err
+	return err == nil && d.cfg.Service.Rollbacks().MayHaveRun(t), err
 }
 
 func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (Timeline, error) {
@@ -116,7 +116,7 @@ func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (T
 		return Timeline{}, err
 	}
 	if in.Request.State == "" && in.Op.Started == nil {
-		in.Call, _ = d.cfg.Requests.Call(ctx, n) // while the index is being built, a call counts as an unknown id
+		in.Call, _ = d.cfg.Views.Requests().Call(ctx, n) // while the index is being built, a call counts as an unknown id
 	}
 
 	t := in.Timeline()
@@ -127,12 +127,12 @@ func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (T
 // CorrectAnswer marks the engine's answer about an order that may have run.
 func (d *Desk) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audience string) job.Answer {
 	denies := a.Outcome == job.RefusedByGate || a.Outcome == job.Voided || a.Outcome == job.Failed
-	if !denies || n == "" || len(d.cfg.Rollbacks) == 0 {
+	if !denies || n == "" || len(d.cfg.Service.Rollbacks()) == 0 {
 		return a
 	}
 
 	t, err := d.loadTimeline(ctx, n, audience)
-	a.MayHaveRun = d.cfg.Rollbacks.MayHaveRun(t)
+	a.MayHaveRun = d.cfg.Service.Rollbacks().MayHaveRun(t)
 	if err != nil { // then only the present audience rules it out
 		a.MayHaveRun = audience != d.cfg.Identity.Site.Audience()
 	}

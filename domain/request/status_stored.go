@@ -34,14 +34,14 @@ func (l Loader) LoadWith(ctx context.Context, n op.Nonce, guestOf func(stream st
 
 // Stored returns those of some orders whose status is stored. The caller must be allowed to see them.
 func (d *Desk) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended {
-	if d.cfg.Ended == nil || len(orders) == 0 {
+	if len(orders) == 0 {
 		return nil
 	}
 
-	all := d.cfg.Ended(ctx, orders)
-	now, late := d.cfg.Clock.Now(), d.lateCalls(ctx)
+	all := d.cfg.Views.Ended(ctx, orders)
+	now, late := d.cfg.Clock.Now(), d.cfg.Views.LateCalls(ctx)
 	for n, ended := range all {
-		if d.cfg.Rollbacks.mayChange(ended) || len(late[n]) > 0 {
+		if d.cfg.Service.Rollbacks().mayChange(ended) || len(late[n]) > 0 {
 			delete(all, n) // its readers fold the streams instead
 			continue
 		}

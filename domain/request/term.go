@@ -80,7 +80,7 @@ func (d *Desk) awaitOpenRequests(ctx context.Context) error {
 }
 
 func (d *Desk) loadOpenRequests(ctx context.Context, epoch uint64) error {
-	nonces, err := d.cfg.Requests.Open(ctx)
+	nonces, err := d.cfg.Views.Requests().Open(ctx)
 	if err != nil {
 		return unavailable("the open requests can't be listed yet: %v; nothing was done", err)
 	}

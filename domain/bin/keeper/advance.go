@@ -315,7 +315,7 @@ func (a *advance) launch(ctx context.Context) error {
 func (a *advance) witness(ctx context.Context) {
 	g, now := a.guest, a.cfg.Clock.Now()
 	entry := a.cachedGuest(g.Stream)
-	if a.cfg.Witness == nil || g.Revoked == entry.witnessed || g.State == bin.StateNone {
+	if g.Revoked == entry.witnessed || g.State == bin.StateNone {
 		return
 	}
 	if !now.Before(entry.witnessAt) {

@@ -35,10 +35,6 @@ const (
 // Detach lifts the protection of a guest in the recycle bin for a call that detaches volumes of other VMIDs. It reports whether
 // it has sent the call. If not, and there is no error, the host may get the call as it is.
 func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool, err error) {
-	if k.cfg.Detacher == nil {
-		return false, nil
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	stream := bin.StreamOf(d.Target)
@@ -194,9 +190,7 @@ func (a *advance) readDetaching(ctx context.Context) error {
 func (a *advance) reprotect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	if a.cfg.Detacher == nil {
-		a.look.Failure = noBin
-	} else if err := a.cfg.Detacher.SetProtection(ctx, a.look.Guest.Observed, true); err != nil {
+	if err := a.cfg.Detacher.SetProtection(ctx, a.look.Guest.Observed, true); err != nil {
 		a.look.Failure = journal.FitText(err.Error())
 	}
 	a.look.Guest = nil

@@ -119,18 +119,16 @@ type StandingRequest interface {
 	WhyUncovered(ctx context.Context, p *gate.Policy) (string, error)
 }
 
-// Config is what a keeper needs. Only the members that say so are optional.
+// Config is what a keeper needs. The request desk builds it from its own parts, so only Go may be nil.
 type Config struct {
 	Identity journal.Identity
 	Store    eventstore.Store
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
-	// Detacher is optional. Without it, no volume can leave a guest in the recycle bin.
 	Detacher host.Detacher
-	// Pins is optional. Without it, the earlier backups of guests in the recycle bin aren't protected.
-	Pins host.PinReader
-	// AllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil. It is required with Pins.
+	Pins     host.PinReader
+	// AllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil.
 	AllUpgraded func() error
 	Desk        Desk
 	Clock       journal.Clock
@@ -138,23 +136,22 @@ type Config struct {
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
 	Guests func(ctx context.Context) ([]string, error)
-	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
+	// Witness leaves an entry for an event in the host's register. It may be repeated.
 	Witness func(ctx context.Context, stream string, revision uint64) error
-	// AliveAt is when the previous process was last running, and SaveAliveAt saves that time for the next one. Optional: without
-	// them, every restart counts as a long outage.
+	// AliveAt is when the previous process was last running, and SaveAliveAt saves that time for the next one.
 	AliveAt     time.Time
 	SaveAliveAt func(now time.Time)
-	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses. Optional.
+	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses.
 	MaxPause time.Duration
 	// Bin is true if this service has a recycle bin, which needs a service user.
 	Bin bool
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
-	// UnfrozenAt returns when the last freeze ended; zero if none has. Optional.
+	// UnfrozenAt returns when the last freeze ended; zero if none has.
 	UnfrozenAt func(ctx context.Context) (time.Time, error)
 	// Batch returns a context under which a request's surveys share the reads of other guests since a time.
 	Batch func(ctx context.Context, since time.Time) context.Context
-	// Go runs a function in the background. Optional: without it, Reconcile waits for a guest whose host hangs.
+	// Go runs a function in the background. Without it, Reconcile waits for a guest whose host hangs.
 	Go func(func())
 	// PastPolicy reads a policy that is or was in force.
 	PastPolicy func(ctx context.Context, serial uint64) (gate.Loaded, error)

@@ -44,7 +44,7 @@ func (k *Keeper) Heartbeat() bin.Outage {
 	}
 	outage, saves := w.outage, w.term != 0 && w.counted
 	k.mu.Unlock()
-	if saves && k.cfg.SaveAliveAt != nil && now.Sub(outage.Until) > stableAfter {
+	if saves && now.Sub(outage.Until) > stableAfter {
 		k.cfg.SaveAliveAt(now)
 	}
 	return outage
@@ -71,7 +71,7 @@ func (k *Keeper) wakeScheduled() {
 
 // watchFreeze wakes the guests when a freeze has ended, so that lists show their new days.
 func (k *Keeper) watchFreeze(ctx context.Context) {
-	if k.cfg.UnfrozenAt == nil || !k.hasGuest(func(entry *guestEntry) bool { return !entry.next.IsZero() }) {
+	if !k.hasGuest(func(entry *guestEntry) bool { return !entry.next.IsZero() }) {
 		return
 	}
 	at, _ := k.cfg.UnfrozenAt(ctx) // the next Reconcile tries again
@@ -113,10 +113,8 @@ func (a *advance) gatherReleases(ctx context.Context) (err error) {
 	if !g.InBin() || (g.State != bin.StateWaiting && g.State != bin.StateDue) {
 		return nil
 	}
-	if a.cfg.UnfrozenAt != nil {
-		if a.look.UnfrozenAt, err = a.cfg.UnfrozenAt(ctx); err != nil {
-			return refusal.Unavailable("the record of freezes can't be read: %v", err)
-		}
+	if a.look.UnfrozenAt, err = a.cfg.UnfrozenAt(ctx); err != nil {
+		return refusal.Unavailable("the record of freezes can't be read: %v", err)
 	}
 	if g.State == bin.StateDue {
 		a.look.RelaxedAt, err = a.relaxedAt(ctx)

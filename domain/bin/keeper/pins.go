@@ -73,7 +73,7 @@ func (q *pinQueue) locked(do func()) {
 // cuePins wakes the pins of a guest if its advance has changed something that matters for them.
 func (a *advance) cuePins() {
 	g := a.guest
-	if a.cfg.Pins == nil || g.Order.Target.Guest == nil {
+	if g.Order.Target.Guest == nil {
 		return
 	}
 
@@ -98,7 +98,7 @@ func (a *advance) cuePins() {
 // TendPins pins the earlier backups of the guests in the recycle bin, and lifts the pins of those that have left. It can take
 // minutes, so call it apart from Reconcile, and not concurrently with itself. A guest's entry in the recycle bin names a failure.
 func (k *Keeper) TendPins(ctx context.Context, epoch uint64) {
-	if k.cfg.Pins == nil || !k.cfg.Bin || k.addRecordedPins(ctx, epoch) != nil {
+	if !k.cfg.Bin || k.addRecordedPins(ctx, epoch) != nil {
 		return
 	}
 
@@ -262,7 +262,7 @@ func (k *Keeper) gatherPins(ctx context.Context, vmid int, entry pinEntry) (*pin
 // BackupRisk says why a job may prune the earlier backups of a guest in the recycle bin; empty if none can. Plan is that of the
 // guest's order. Only the leader knows why a try has failed.
 func (k *Keeper) BackupRisk(ctx context.Context, g bin.Guest, plan op.Plan) string {
-	if k.cfg.Pins == nil || !g.Removed() || g.State == bin.StateDestroying || !plan.MayLoseBackups() {
+	if !g.Removed() || g.State == bin.StateDestroying || !plan.MayLoseBackups() {
 		return ""
 	}
 
@@ -288,7 +288,7 @@ const pinsEnd = "the temporary protection of its earlier backups ends, so the ne
 
 // pinsEndText returns pinsEnd for a kept guest until its pins are lifted for good; otherwise it is empty.
 func (k *Keeper) pinsEndText(ctx context.Context, g bin.Guest) string {
-	if k.cfg.Pins == nil || g.Order.SetAside == "" {
+	if g.Order.SetAside == "" {
 		return ""
 	}
 	record, _ := k.pins.record.Read(ctx) // as above

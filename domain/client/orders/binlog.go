@@ -106,7 +106,7 @@ func (d *Desk) binHeading(r request.Request, day time.Time) []string {
 
 	lines := []string{
 		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. To keep it, run %s. To approve the removal: %s",
-			text.Minute(day), keep, d.cfg.Link(r.Nonce)),
+			text.Minute(day), keep, d.whereToApprove(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
 	if isFrozen(r.OrderStatus()) {
@@ -149,10 +149,8 @@ func (d *Desk) warningsAfterKeep(ctx context.Context, r request.Request, reader 
 		lines = append(lines, s.Damage.String())
 	}
 
-	if d.cfg.KeepWarning != nil {
-		if warning := d.cfg.KeepWarning(ctx, r.Plan.Target.Owner()); warning != "" {
-			lines = append(lines, warning)
-		}
+	if warning := d.cfg.Standing.KeepWarning(ctx, r.Plan.Target.Owner()); warning != "" {
+		lines = append(lines, warning)
 	}
 	return lines
 }

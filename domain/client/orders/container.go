@@ -41,7 +41,7 @@ func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
 		return err
 	}
 	if p.call.after != "" {
-		p.verdict = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.cfg.Link(p.call.after))}
+		p.verdict = verdict{why: op.Because("the container is running, and its stop needs approval first: " + d.whereToApprove(p.call.after))}
 	}
 
 	p.order = new(*p.order)

@@ -46,7 +46,7 @@ func (e *WaitsError) Error() string {
 func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.Caller) (op.Nonce, error) {
 	if in.Target.Node == "" {
 		var err error
-		if in.Target.Node, err = d.cfg.Calls.FrontNode(ctx); err != nil {
+		if in.Target.Node, err = d.cfg.Host.FrontNode(ctx); err != nil {
 			return "", unavailable("%v; nothing was done", err)
 		}
 	}
@@ -79,7 +79,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	case t.Phase != Waiting:
 		return t.Order.Nonce, nil // an earlier repetition has submitted it
 	case !t.awaitsCall:
-		return "", &WaitsError{Link: d.cfg.Link(t.Order.Nonce)}
+		return "", &WaitsError{Link: d.whereToApprove(t.Order.Nonce)}
 	}
 
 	if err := d.checkKeptUntouched(ctx, by, in, t.Order.Nonce); err != nil {
@@ -125,17 +125,17 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 		return d.checkDiskNotShared(ctx, in.Target, cmp.Or(c.Form.Get("disk"), c.Form.Get("volume")))
 	}
 
-	if !reachesStorages(c) || d.cfg.Recycled == nil {
+	if !reachesStorages(c) {
 		return nil
 	}
-	recycled, err := d.cfg.Recycled(ctx)
+	recycled, err := d.cfg.Service.Recycled(ctx)
 	if err != nil {
 		return unavailable("the recycle bin can't be read: %v; nothing was done", err).AdviseRetry()
 	} else if recycled == nil {
 		return unavailable("the recycle bin can't be read at the moment: nothing was done, try again")
 	}
 
-	ctx = d.cfg.Calls.ReadOnce(ctx) // the guests share jobs and storages
+	ctx = d.cfg.Host.ReadOnce(ctx) // the guests share jobs and storages
 	for _, vmid := range slices.Sorted(maps.Keys(recycled)) {
 		switch why, err := d.takesFrom(ctx, c, *recycled[vmid]); {
 		case err != nil:
@@ -163,7 +163,7 @@ func dataAtRisk(c op.Call) string {
 // checkDiskNotShared refuses to reassign a disk that another guest has, too. The host would rename it, and that guest may be in the recycle
 // bin, or kept. People only read about the two guests in the call.
 func (d *Desk) checkDiskNotShared(ctx context.Context, guest op.Target, key string) error {
-	seen, err := d.cfg.Calls.ReadDisk(ctx, guest, key)
+	seen, err := d.cfg.Host.ReadDisk(ctx, guest, key)
 	disk, othersNumber := seen.Volume, false
 	namedAfterAnother := disk != nil && disk.VMID != 0 && disk.VMID != seen.VMID
 	if err == nil && namedAfterAnother {
@@ -236,7 +236,7 @@ func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (op.Obstac
 		if storage == "" {
 			return op.Because("the job could prune its backups in a place that can't be listed: give the job a storage"), nil
 		}
-		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, storage)
+		held, err := d.cfg.Host.HeldOn(ctx, g.Order.Target, storage)
 		if lost, ok := errors.AsType[*host.LostGuestError](err); ok {
 			return op.Obstacle{}, unavailable("%s is or was in the recycle bin, and may have data on that storage, but %v", g.Name(), lost)
 		}
@@ -261,7 +261,7 @@ func (d *Desk) storagesAtRisk(ctx context.Context, c op.Call, vmid int) ([]strin
 	if c.Topic != class.Retention {
 		return []string{c.Storage()}, nil
 	}
-	cluster, err := d.cfg.Calls.Retention(ctx)
+	cluster, err := d.cfg.Host.Retention(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -202,8 +202,8 @@ func (d *Desk) decide(call opCall, h *client.History, m client.Meaning, open Tas
 	case call.obstacle != nil:
 		return decision{rejection: call.obstacle} // the host would refuse it, too
 	}
-	n := op.NonceOf(d.cfg.Random())
-	upid := d.cfg.UPID(call.by, call.in, now, taskSuffix(n))
+	n := op.NonceOf(d.cfg.Service.Random())
+	upid := d.cfg.Service.UPID(call.by, call.in, now, taskSuffix(n))
 	return decision{event: &client.Ordered{Nonce: n, Intent: call.in, Guest: call.guest, Needless: call.needless, UPID: upid}}
 }
 

@@ -200,4 +200,4 @@ func LastLine(exit string) string {
 }
 
 // WaitsFor says what an order waits for, and where people approve it.
-func (d *Desk) WaitsFor(n op.Nonce) string { return "waiting for approval: " + d.cfg.Link(n) }
+func (d *Desk) WaitsFor(n op.Nonce) string { return "waiting for approval: " + d.whereToApprove(n) }

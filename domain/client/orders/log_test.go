@@ -65,11 +65,17 @@ func (s *logSources) Get(_ context.Context, _ request.Caller, n op.Nonce) (reque
 
 func (s *logSources) TaskLog(context.Context, string) ([]string, error) { return nil, s.hostError }
 
+type warningOrders struct{ StandingOrders }
+
+func (warningOrders) KeepWarning(context.Context, int) string { return "a tool may remove it again" }
+
+type noPage struct{ Service }
+
+func (noPage) Page(op.Nonce) string { return "" }
+
 func (s *logSources) read(reader Reader) ([]string, error) {
-	d := NewDesk(s.t.Context(), Config{
-		Store: s.store, Requests: s, Host: s, Link: op.Nonce.Short,
-		KeepWarning: func(context.Context, int) string { return "a tool may remove it again" },
-	})
+	// A log needs no book, engine or clock.
+	d := NewDesk(s.t.Context(), nil, s.store, nil, nil, s, s, warningOrders{}, noPage{}, nil, 0)
 	defer d.Stop()
 	return d.stepsLog(s.t.Context(), s.task, reader)
 }

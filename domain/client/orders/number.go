@@ -97,10 +97,10 @@ const mostClones = 5
 // removedClones returns the commands that destroy a template's linked clones in the recycle bin; empty if it has none. The tool that has
 // removed them can't see them.
 func (d *Desk) removedClones(ctx context.Context, by Caller, template op.Plan) string {
-	if !template.Obstacles.Has(op.FieldClones) || d.cfg.Recycled == nil { // on LVM-thin, a clone needs no template
+	if !template.Obstacles.Has(op.FieldClones) { // on LVM-thin, a clone needs no template
 		return ""
 	}
-	recycled, _ := d.cfg.Recycled(ctx) // without it, the refusal only lacks this hint
+	recycled, _ := d.cfg.Service.Recycled(ctx) // without it, the refusal only lacks this hint
 
 	var commands []string
 	for _, item := range template.Remains {
@@ -159,7 +159,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 		return "Take another number. The request to destroy it at once has ended: " + t.Exit, nil
 	}
 
-	return "Try again once people have approved to destroy it at once: " + d.cfg.Link(t.Order.Nonce), nil
+	return "Try again once people have approved to destroy it at once: " + d.whereToApprove(t.Order.Nonce), nil
 }
 
 // findOrRecordDestroy returns the client's order to destroy a guest in the recycle bin at once. It records a new one unless the last one
@@ -178,8 +178,8 @@ func (d *Desk) findOrRecordDestroy(ctx context.Context, by Caller, g bin.Guest, 
 				}
 			}
 		}
-		n := op.NonceOf(d.cfg.Random())
-		made := &client.Ordered{Nonce: n, Intent: in, Guest: new(client.GuestOf(seen)), UPID: d.cfg.UPID(by, in, now, taskSuffix(n))}
+		n := op.NonceOf(d.cfg.Service.Random())
+		made := &client.Ordered{Nonce: n, Intent: in, Guest: new(client.GuestOf(seen)), UPID: d.cfg.Service.UPID(by, in, now, taskSuffix(n))}
 		t = Task{Order: &client.Order{Ordered: *made}, Phase: Preparing, untried: true}
 		return made, nil
 	})

@@ -168,10 +168,7 @@ func TestRepeatedCallNamesNoCloneToALimitedCaller(t *testing.T) {
 func TestRepeatedCallFailsIfItsOpCantBeSubmittedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := failedByClones(t)
-		desk := orders.NewDesk(t.Context(), orders.Config{
-			Book: s.Clients, Store: s.Store, Engine: s.Engine, Host: host{s.Host}, Requests: busyRequests{s.requests}, Clock: clocktest.Clock{},
-		})
-		defer desk.Stop()
+		desk := s.newDesk(busyRequests{s.requests})
 
 		_, err := desk.Order(t.Context(), terraform, op.Intent{Class: op.GuestDestroy, Target: at105})
 		if !errors.As(err, new(*orders.UnavailableError)) || !strings.Contains(err.Error(), "busy") {

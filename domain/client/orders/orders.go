@@ -68,6 +68,7 @@ type Engine interface {
 
 // A Host shows guests as they are now.
 type Host interface {
+	Calls
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	// MayReuseVMID reports whether the host lets a new guest have a VMID after its present guest is destroyed.
@@ -86,56 +87,56 @@ type Requests interface {
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
 	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)
 	Refresh(ctx context.Context, vmid int) error
+	EndIfOutdated(ctx context.Context, n op.Nonce) error
+	Status(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
+	Nonces(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
 }
 
-// Config is what a desk needs. All of it is required but the members that say what nil means.
-type Config struct {
+// StandingOrders submit the ops that need no further approval. *standing.Desk implements it.
+type StandingOrders interface {
+	standing.Orderer
+	RotationsOf(ctx context.Context, client string) ([]signedop.StandingOrder, error)
+	LiftsKeeps(ctx context.Context, client string, keeps []standing.Kept) (bool, error)
+	KeepWarning(ctx context.Context, vmid int) string
+}
+
+// A Service is the process in which a desk runs.
+type Service interface {
+	// Random returns 128 unpredictable bits for a nonce.
+	Random() op.Claim
+	// Rollbacks correct the end of a task whose order may have run after a backup.
+	Rollbacks() request.Rollbacks
+	// UPID names a task as the host would, so that nothing else has that name.
+	UPID(by Caller, in op.Intent, at time.Time, unique [8]byte) string
+	// Page returns the address of a request's page; "" if there is no web page.
+	Page(n op.Nonce) string
+	// WithoutApproval reports whether the policy lets a call pass the gateway.
+	WithoutApproval(ctx context.Context, in op.Intent) (bool, error)
+	// PeekGuest reads only the configuration of a guest at the target's node.
+	PeekGuest(ctx context.Context, target op.Target) (op.Observed, error)
+	// OpenCalls lists the calls that are being prepared.
+	OpenCalls(ctx context.Context, now time.Time) ([]*client.Order, error)
+	// Recycled returns the guests in the recycle bin by VMID. The map is only nil if they are unknown.
+	Recycled(ctx context.Context) (map[int]*bin.Guest, error)
+}
+
+// A config holds the arguments of NewDesk.
+type config struct {
 	Book     *client.Book
 	Store    eventstore.Store
+	Clock    journal.Clock
 	Engine   Engine
 	Host     Host
 	Requests Requests
-	Standing standing.Orderer // nil: people are asked for everything
-	Clock    journal.Clock
-	// Rollbacks correct the end of a task whose order may have run after a backup. Optional.
-	Rollbacks request.Rollbacks
-	// Rotations is standing.Desk.RotationsOf. Optional.
-	Rotations func(ctx context.Context, client string) ([]signedop.StandingOrder, error)
-	// LiftsKeeps is standing.Desk.LiftsKeeps; nil: no stop of a kept guest passes.
-	LiftsKeeps func(ctx context.Context, client string, keeps []standing.Kept) (bool, error)
-	// KeepWarning is standing.Desk.KeepWarning. Optional.
-	KeepWarning func(ctx context.Context, vmid int) string
-	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
-	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
-	// PeekGuest reads only the configuration of a guest at the target's node. It is required with WithoutApproval.
-	PeekGuest func(ctx context.Context, target op.Target) (op.Observed, error)
-	// Nonces lists the requests of all callers; nil: clients only see their own tasks.
-	Nonces func(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
-	// EndIfOutdated is request.Desk.EndIfOutdated; nil: a repeated call joins its request even if the target has changed.
-	EndIfOutdated func(ctx context.Context, n op.Nonce) error
-	// OpenCalls lists the calls that are being prepared; nil: those of an earlier leader only go on when their clients poll.
-	OpenCalls func(ctx context.Context, now time.Time) ([]*client.Order, error)
-	// Status returns an order's status with the leader's findings; nil: logs don't say what holds an order up.
-	Status func(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
-	// Calls is only required for host-calls. So is Recycled, which returns the guests in the recycle bin, if there is one.
-	Calls    Calls
-	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
-	// Random returns 128 unpredictable bits for a nonce.
-	Random func() op.Claim
-	// UPID names a task as the host would, so that nothing else has that name.
-	UPID func(by Caller, in op.Intent, at time.Time, unique [8]byte) string
-	// Link says where people approve a request: an address, or a command.
-	Link func(n op.Nonce) string
-	// Page returns the address of a request's page; nil or "" if there is no web page.
-	Page func(n op.Nonce) string
-	Log  *slog.Logger
-	// Patience replaces the few seconds that a call waits for the ledger or for its op, unless it is zero.
+	Standing StandingOrders
+	Service  Service
+	Log      *slog.Logger
 	Patience time.Duration
 }
 
 // A Desk accepts the destructive calls of the gateway's clients. Its methods may be called concurrently.
 type Desk struct {
-	cfg        Config
+	cfg        config
 	serviceCtx context.Context //nolint:containedctx // that of the service, not of a call
 	cancel     context.CancelFunc
 	active     sync.WaitGroup
@@ -151,10 +152,14 @@ type Desk struct {
 	listedAt  time.Time                  // when Reconcile last read OpenCalls
 }
 
-// NewDesk returns a desk that prepares orders until Stop is called.
-func NewDesk(ctx context.Context, cfg Config) *Desk {
+// NewDesk returns a desk that prepares orders until Stop is called. Its parts are arguments, so that a missing one doesn't compile.
+// Unless patience is zero, it replaces the few seconds that a call waits for the ledger or for its op.
+func NewDesk(
+	ctx context.Context, book *client.Book, store eventstore.Store, clock journal.Clock, ops Engine, cluster Host,
+	requests Requests, orders StandingOrders, service Service, log *slog.Logger, patience time.Duration,
+) *Desk {
 	d := &Desk{
-		cfg:       cfg,
+		cfg:       config{book, store, clock, ops, cluster, requests, orders, service, log, patience},
 		busy:      make(map[op.Nonce]chan struct{}),
 		settled:   make(map[op.Nonce]progress),
 		origins:   make(map[op.Nonce]origin),

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/client/orders/orderstest"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -24,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/request/requesttest"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -32,6 +34,8 @@ const ledgerID = "3f9c2ab41d6e4a70"
 
 // A world is a ledger, a host with one guest, and people who are asked.
 type world struct {
+	orderstest.NoHostCalls
+
 	t      *testing.T
 	memory *storetest.Memory // the store without its faults
 	store  *storetest.Faulty
@@ -84,14 +88,8 @@ func (w *world) starts() {
 		w.store, clocktest.Clock{}, func() uint64 {
 			return 1
 		})
-	w.desk = orders.NewDesk(w.t.Context(), orders.Config{
-		Book: w.book, Store: w.store, Engine: w, Host: w, Requests: w, Standing: w, Clock: clocktest.Clock{},
-		Random: func() op.Claim { w.drawn++; return op.Claim{w.drawn} },
-		UPID: func(_ orders.Caller, _ op.Intent, _ time.Time, unique [8]byte) string {
-			return fmt.Sprintf("UPID:%x", unique)
-		},
-		Link: func(n op.Nonce) string { return "writ approve " + n.Short() }, Log: slog.New(slog.DiscardHandler),
-	})
+	service := orderstest.PlainService{Draw: func() op.Claim { w.drawn++; return op.Claim{w.drawn} }}
+	w.desk = orders.NewDesk(w.t.Context(), w.book, w.store, clocktest.Clock{}, w, w, w, w, service, slog.New(slog.DiscardHandler), 0)
 	w.t.Cleanup(w.desk.Stop)
 }
 
@@ -121,10 +119,7 @@ func (w *world) Wait(ctx context.Context, n op.Nonce) job.Answer {
 	if w.hangs {
 		<-ctx.Done()
 	}
-	return w.Status(ctx, n)
-}
 
-func (w *world) Status(_ context.Context, n op.Nonce) job.Answer {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.applied[n] {
@@ -218,6 +213,27 @@ func (w *world) Withdraw(_ context.Context, by request.Caller, n op.Nonce, _ str
 	w.saidNo = w.saidNo || engine.IsCallersNo(op.No{By: by.Name, Own: by.InNameOnly})
 	return request.Request{}, nil
 }
+
+// Status finds nothing that holds an order up.
+func (*world) Status(context.Context, request.Caller, op.Nonce) (request.Status, error) {
+	return request.Status{}, nil
+}
+
+// Nonces lists no requests of other callers.
+func (*world) Nonces(context.Context, request.Query) ([]op.Nonce, string, error) { return nil, "", nil }
+
+// EndIfOutdated finds every request up to date.
+func (*world) EndIfOutdated(context.Context, op.Nonce) error { return nil }
+
+// RotationsOf finds no standing order for snapshots.
+func (*world) RotationsOf(context.Context, string) ([]signedop.StandingOrder, error) { return nil, nil }
+
+// LiftsKeeps finds no renewal.
+func (*world) LiftsKeeps(context.Context, string, []standing.Kept) (bool, error) { return false, nil }
+
+func (*world) KeepWarning(context.Context, int) string { return "" }
+
+func (*world) ReadOnce(ctx context.Context) context.Context { return ctx }
 
 func (*world) Refresh(context.Context, int) error { return nil }
 

@@ -18,10 +18,6 @@ const (
 // Noteworthy returns the newest tasks of all clients that are delayed, wait for approval, or have put a guest into the recycle
 // bin. It only counts orders that match. The error is an *UnavailableError.
 func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) ([]Task, error) {
-	if d.cfg.Nonces == nil {
-		return nil, nil
-	}
-
 	var tasks []Task
 	for _, pending := range d.pendingCalls() {
 		if len(tasks) < mostOpen && match(pending.order) {
@@ -54,7 +50,7 @@ func (d *Desk) ordersInState(ctx context.Context, state request.State, match fun
 	}
 
 	for q := (request.Query{State: state, Limit: request.MaxPage}); ; {
-		page, next, err := d.cfg.Nonces(ctx, q)
+		page, next, err := d.cfg.Requests.Nonces(ctx, q)
 		if err != nil {
 			return nil, err
 		}

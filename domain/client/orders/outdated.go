@@ -49,7 +49,7 @@ func (d *Desk) endOutdated(ctx context.Context, call opCall) {
 	// another call.
 	inPrune := call.by.Shared != nil && call.in.Class == op.BackupDelete
 	onlyOldValues := call.in.About().CarriesCall && call.guest == nil && call.in.Target.Volume == ""
-	if d.cfg.EndIfOutdated == nil || inPrune || onlyOldValues {
+	if inPrune || onlyOldValues {
 		return
 	}
 
@@ -93,7 +93,7 @@ func (d *Desk) checkFit(n op.Nonce, call opCall) <-chan struct{} {
 
 	d.active.Go(func() {
 		defer close(check.done)
-		if d.cfg.EndIfOutdated(d.serviceCtx, n) != nil { // the request stays, and the next call checks again
+		if d.cfg.Requests.EndIfOutdated(d.serviceCtx, n) != nil { // the request stays, and the next call checks again
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			delete(d.fitChecks, n)

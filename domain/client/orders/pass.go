@@ -20,11 +20,11 @@ const recordWait = 3 * time.Second
 //
 // The host can't make such a call conditional, so a guest could be replaced between this check and the call. Forward it at once.
 func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error) {
-	if d.cfg.WithoutApproval == nil || !slices.Contains(gate.PowerClasses(), in.Class) {
+	if !slices.Contains(gate.PowerClasses(), in.Class) {
 		return false, nil
 	}
 
-	allowed, err := d.cfg.WithoutApproval(ctx, in)
+	allowed, err := d.cfg.Service.WithoutApproval(ctx, in)
 	switch {
 	case err != nil:
 		return false, unavailable("the guest can't be read: %v; nothing was done", err)
@@ -42,7 +42,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 		return false, err
 	}
 
-	read := d.cfg.PeekGuest
+	read := d.cfg.Service.PeekGuest
 	if g.IsHeld() {
 		read = d.cfg.Host.ReadGuest // its status shows whether people have kept it
 	}
@@ -67,10 +67,10 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 // isKeptFrom reports whether a call's guest has a keep that people haven't lifted for its client.
 func (d *Desk) isKeptFrom(ctx context.Context, call opCall) (bool, error) {
 	keeps, err := d.keepsOf(ctx, call)
-	if err != nil || len(keeps) == 0 || d.cfg.LiftsKeeps == nil {
+	if err != nil || len(keeps) == 0 {
 		return len(keeps) > 0, err
 	}
-	lifted, err := d.cfg.LiftsKeeps(ctx, call.by.Client, keeps)
+	lifted, err := d.cfg.Standing.LiftsKeeps(ctx, call.by.Client, keeps)
 	return !lifted, err
 }
 

@@ -106,12 +106,12 @@ func (d *Desk) pendingCalls() []pendingCall {
 func (d *Desk) adoptOpenCalls(ctx context.Context) error {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
-	due := d.cfg.OpenCalls != nil && now.Sub(d.listedAt).Abs() >= time.Minute
+	due := now.Sub(d.listedAt).Abs() >= time.Minute
 	d.mu.Unlock()
 	if !due {
 		return nil
 	}
-	open, err := d.cfg.OpenCalls(ctx, now)
+	open, err := d.cfg.Service.OpenCalls(ctx, now)
 	if err != nil {
 		return err
 	}

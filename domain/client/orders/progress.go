@@ -65,7 +65,7 @@ func (d *Desk) readProgress(ctx context.Context, o *client.Order) (progress, err
 	in.Call = &call
 	s := request.StatusOf(in, nil, time.Time{})
 	p := progress{task: taskOf(o, &in, s), keptNote: keptNote(s), endedAt: o.At}
-	if p.task.Phase == Ended && len(d.cfg.Rollbacks) > 0 && d.cfg.Rollbacks.MayHaveRun(in.Timeline()) {
+	if p.task.Phase == Ended && len(d.cfg.Service.Rollbacks()) > 0 && d.cfg.Service.Rollbacks().MayHaveRun(in.Timeline()) {
 		p.task.Exit = request.MayHaveRunDetail
 	}
 	if p.delay = in.Delays.Current(o); p.delay != nil && p.task.untried {

@@ -17,10 +17,7 @@ import (
 
 // rotationsFor returns the standing orders under which a client rotates the snapshots with a name.
 func (d *Desk) rotationsFor(ctx context.Context, name, snapshot string) []signedop.StandingOrder {
-	if d.cfg.Rotations == nil {
-		return nil
-	}
-	orders, _ := d.cfg.Rotations(ctx, name) // making a snapshot is harmless, so it also passes while the ledger is unavailable
+	orders, _ := d.cfg.Standing.RotationsOf(ctx, name) // making a snapshot is harmless, so it also passes while the ledger is unavailable
 	return slices.DeleteFunc(orders, func(s signedop.StandingOrder) bool { return !s.Only.AllowsSnapshotName(snapshot) })
 }
 

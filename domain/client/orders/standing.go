@@ -91,7 +91,7 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 	}
 
 	a.OnlyUndo = inDoubt
-	if d.cfg.Standing == nil || (inDoubt && !a.Click) {
+	if inDoubt && !a.Click {
 		return verdict{why: whyAsked(standing.ErrNone, keeps, warning)}, nil
 	}
 

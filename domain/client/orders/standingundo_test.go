@@ -60,11 +60,12 @@ func TestRemovalUnderStandingOrderNeverAsksForApproval(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newServiceWithUndo(t, time.Hour)
 			s.page = page
-			wantFirstLine := func(task orders.Task, want string) {
+			wantLog := func(task orders.Task, want string) {
 				t.Helper()
-				log, err := s.orders.Log(t.Context(), task, orders.Reader{})
-				if err != nil || !strings.Contains(log[0], want) || task.Waits != "" {
-					t.Errorf("got the log %q, %v, and the status %q; want %q and no status", log, err, task.Waits, want)
+				lines, err := s.orders.Log(t.Context(), task, orders.Reader{})
+				log := strings.Join(lines, "\n")
+				if err != nil || !strings.Contains(log, want) || strings.Contains(log, "waiting for approval") || task.Waits != "" {
+					t.Errorf("got the log %q, %v, and the status %q; want %q, and no wait for approval", log, err, task.Waits, want)
 				}
 			}
 			s.makes()
@@ -73,9 +74,7 @@ func TestRemovalUnderStandingOrderNeverAsksForApproval(t *testing.T) {
 			if err != nil || task.Phase != orders.Waiting {
 				t.Fatalf("got %+v, %v, want the guest on its way into the recycle bin", task, err)
 			}
-			if log, err := s.orders.Log(t.Context(), task, orders.Reader{}); err != nil || len(log) > 0 || task.Waits != "" {
-				t.Errorf("got the log %q, %v, and the status %q; want none", log, err, task.Waits)
-			}
+			wantLog(task, "waiting for the end of an obstacle")
 
 			s.Host.HealMarks()
 			for range 5 {
@@ -87,7 +86,7 @@ func TestRemovalUnderStandingOrderNeverAsksForApproval(t *testing.T) {
 			if task, err = s.orders.Task(t.Context(), standingtest.Client, task.Order.UPID); err != nil {
 				t.Fatal(err)
 			}
-			wantFirstLine(task, "You can keep it until then: "+want.keep)
+			wantLog(task, "You can keep it until then: "+want.keep)
 
 			_, err = prepared(t, s.orders, orders.Caller{Client: "bob@pve", AuthID: "bob@pve"}, op.Intent{Class: op.GuestDestroy, Target: at105})
 			if err == nil || !strings.Contains(err.Error(), ". See "+want.see) {

@@ -62,10 +62,10 @@ func (d *Desk) withWaits(ctx context.Context, log []string, t Task, reader Reade
 
 // lastingWait returns an order's status, and whether it has a wait that the other lines of its log don't explain.
 func (d *Desk) lastingWait(ctx context.Context, t Task) (request.Status, bool) {
-	if d.cfg.Status == nil || (t.Phase == Ended && !t.recycled) {
+	if t.Phase == Ended && !t.recycled {
 		return request.Status{}, false
 	}
-	s, err := d.cfg.Status(ctx, request.Caller{ReadsAll: true}, t.Order.Nonce)
+	s, err := d.cfg.Requests.Status(ctx, request.Caller{ReadsAll: true}, t.Order.Nonce)
 	explained := slices.Contains([]request.Need{"", request.NeedApproval, request.NeedDay, request.NeedCall}, s.WaitsFor) ||
 		(s.WaitsFor == request.NeedTarget && t.delayed)
 	lasts := d.cfg.Clock.Now().Sub(s.WaitingSince) >= slowAfter

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/client/orders/orderstest"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -21,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
@@ -52,29 +54,33 @@ func (s *service) start() {
 	s.t.Helper()
 	s.Service = s.World.Start(fmt.Sprintf("node-%d", time.Now().Unix()), 0)
 	<-s.Engine.Ready()
+
+	who := journal.Identity{Site: standingtest.Site(), Instance: "node"}
+	views := requesttest.ScannedViews{Ledger: s.Memory, Clients: s.Clients}
 	var err error
-	s.requests, err = request.NewDesk(request.Config{
-		Identity: journal.Identity{Site: standingtest.Site(), Instance: "node"}, Store: s.Store, Policies: s.Policies, Engine: s.Engine,
-		Host: host{s.Host}, Requests: lister{s}, OnGuest: func(context.Context, int, time.Time) ([]op.Nonce, error) { return nil, nil },
-		Guests: func(context.Context) ([]string, error) { return nil, nil },
-		Clock:  clocktest.Clock{}, Random: s.Random, CheckSpace: func() error { return nil },
-		Frozen: func(context.Context) error { return nil },
-		Bin:    true, StandingOrders: standing.NewBook(s.Store, clocktest.Clock{}),
-	})
+	s.requests, err = request.NewDesk(who, s.Store, clocktest.Clock{}, s.Policies, s.Engine, s.Host,
+		views, standing.NewBook(s.Store, clocktest.Clock{}), requesttest.HealthyService{Draw: s.Random}, request.Options{Bin: true})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.orders = orders.NewDesk(s.t.Context(), orders.Config{
-		Book: s.Clients, Store: s.Store, Engine: s.Engine, Host: host{s.Host},
-		Requests: s.requests, Standing: s.Desk, Clock: clocktest.Clock{}, Random: s.Random,
-		UPID: func(_ orders.Caller, _ op.Intent, _ time.Time, unique [8]byte) string {
-			return fmt.Sprintf("UPID:%x", unique)
-		},
-		Page: func(op.Nonce) string { return s.page },
-		Link: func(n op.Nonce) string { return n.Short() }, Log: slog.New(slog.DiscardHandler),
-	})
-	s.t.Cleanup(s.orders.Stop)
+	s.orders = s.newDesk(s.requests)
 }
+
+func (s *service) newDesk(requests orders.Requests) *orders.Desk {
+	desk := orders.NewDesk(s.t.Context(), s.Clients, s.Store, clocktest.Clock{}, s.Engine, host{Host: s.Host},
+		requests, s.Desk, withPage{orderstest.PlainService{Draw: s.Random}, s}, slog.New(slog.DiscardHandler), 0)
+	s.t.Cleanup(desk.Stop)
+	return desk
+}
+
+// withPage gives every request the address in service.page.
+type withPage struct {
+	orderstest.PlainService
+
+	s *service
+}
+
+func (p withPage) Page(op.Nonce) string { return p.s.page }
 
 // dies ends the process at once, and starts the next one.
 func (s *service) dies() {
@@ -86,52 +92,15 @@ func (s *service) dies() {
 }
 
 // A host has the plans that people approve, too.
-type host struct{ *hosttest.Host }
+type host struct {
+	*hosttest.Host
+	orderstest.NoHostCalls
+}
 
 func (host) MayReuseVMID(context.Context, int) (bool, error) { return true, nil }
 
 func (host) TaskLog(context.Context, string) ([]string, error) {
 	return []string{"removing the first disk", "removing the second disk"}, nil
-}
-
-type lister struct{ s *service }
-
-func (l lister) Open(ctx context.Context) (all []op.Nonce, _ error) {
-	for e, err := range l.s.Memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix}}) {
-		if err != nil {
-			return nil, err
-		}
-		if e.Revision == 0 {
-			all = append(all, op.Nonce(strings.TrimPrefix(string(e.Stream), request.StreamPrefix)))
-		}
-	}
-	return all, nil
-}
-
-func (l lister) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
-	all, err := l.Open(ctx)
-	return slices.DeleteFunc(all, func(n op.Nonce) bool { return !strings.HasPrefix(string(n), prefix) }), err
-}
-
-func (l lister) Call(ctx context.Context, n op.Nonce) (found *client.Order, _ error) {
-	for e, err := range l.s.Memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{client.StreamPrefix}}) {
-		if err != nil {
-			return nil, err
-		}
-
-		event, _ := client.Decode(e.Type, e.Data)
-		if ordered, ok := event.(*client.Ordered); ok && ordered.Nonce == n {
-			found = &client.Order{Ordered: *ordered}
-		} else if refused, ok := event.(*client.Refused); ok && refused.Nonce == n && found != nil {
-			found.Refused = refused
-		}
-	}
-	return found, nil
-}
-
-func (l lister) List(ctx context.Context, _ string, _ request.Query) ([]op.Nonce, string, error) {
-	all, err := l.Open(ctx)
-	return all, "", err
 }
 
 var at105 = op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
@@ -577,7 +546,7 @@ func TestTaskLogOnlyGrows(t *testing.T) {
 			}
 			log = lines
 		}
-		grows("waiting for approval: "+task.Order.Nonce.Short(), "it runs as soon as it is approved")
+		grows("waiting for approval: writ approve "+task.Order.Nonce.Short(), "it runs as soon as it is approved")
 		s.approvesAs("alice", s.open()[0])
 		grows("approved by alice at ")
 		s.Host.Change(105, func(g *op.Observed) { g.Lock = "rollback" })

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/restore"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -39,24 +40,10 @@ func (s *sim) witness(ctx context.Context, store journal.Ledger, entries host.En
 // serveRequests opens the request desk of a process.
 func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked) {
 	s := p.sim
-	p.desk = must(request.NewDesk(request.Config{
-		Identity: cfg.Identity, Store: cfg.Store, Policies: p.book, Engine: p.engine, Host: h, Bin: true, Requests: openRequests{p},
-		Guests: p.guestsInCare, AliveAt: p.of.aliveAt, SaveAliveAt: func(now time.Time) { p.of.aliveAt = now },
-		Witness: func(ctx context.Context, stream string, revision uint64) error {
-			if s.requests.old {
-				return nil
-			}
-			err := s.witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), stream, revision)
-			if err == nil && s.requests.losesKeep {
-				s.after(time.Second, func() { s.requests.restoreBeforeKeep(stream, revision) })
-			}
-			return err
-		},
-		OnGuest: p.opsOnGuest, Clock: p, Random: p.draw, CheckSpace: func() error { return nil },
-		UnfinishedOn: p.unfinishedOn, Attempted: p.attempted, Unsuccessful: p.unsuccessful, OpsIn: p.opsIn,
-		StandingOrders: p.standingOrders,
-		Frozen:         func(context.Context) error { return s.requests.frozen },
-	}))
+	// Without Options.Go, the scheduler knows every goroutine. Without MaxPause, dozing doesn't count as an outage.
+	service := simulatedService{requesttest.HealthyService{Draw: p.draw}, p, cfg.Store, h}
+	p.desk = must(request.NewDesk(cfg.Identity, cfg.Store, p, p.book, p.engine, h,
+		simulatedViews{p}, switchedFreeze{p.standingOrders, s}, service, request.Options{Bin: true}))
 	p.standing = must(standing.NewDesk(standing.Config{
 		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders,
 		Policies: p.book, Engine: p.engine, Host: h, Clock: p, CheckSpace: func() error {
@@ -69,6 +56,66 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 			_ = p.desk.Reconcile(ctx)
 		}
 	})
+}
+
+// A simulatedService saves its times on its machine, and leaves its traces on the host.
+type simulatedService struct {
+	requesttest.HealthyService
+
+	process *process
+	store   eventstore.Store
+	host    asked
+}
+
+func (v simulatedService) AliveAt() time.Time { return v.process.of.aliveAt }
+
+func (v simulatedService) SaveAliveAt(now time.Time) { v.process.of.aliveAt = now }
+
+func (v simulatedService) Witness(ctx context.Context, stream string, revision uint64) error {
+	s := v.process.sim
+	if s.requests.old {
+		return nil
+	}
+
+	err := s.witness(asking(ctx, "witness", stream), v.store, v.host.Entries(), stream, revision)
+	if err == nil && s.requests.losesKeep {
+		s.after(time.Second, func() { s.requests.restoreBeforeKeep(stream, revision) })
+	}
+	return err
+}
+
+// A switchedFreeze is a switch, without events or times.
+type switchedFreeze struct {
+	*standing.Book
+
+	sim *sim
+}
+
+func (f switchedFreeze) CheckNotFrozen(context.Context) error        { return f.sim.requests.frozen }
+func (switchedFreeze) FrozenAt(context.Context) (time.Time, error)   { return time.Time{}, nil }
+func (switchedFreeze) UnfrozenAt(context.Context) (time.Time, error) { return time.Time{}, nil }
+
+// simulatedViews are always built, and their reads can fail like those of the ledger.
+type simulatedViews struct{ *process }
+
+func (p simulatedViews) Requests() request.Lister { return openRequests{p.process} }
+
+func (simulatedViews) AwaitRequests(context.Context) error { return nil }
+
+// Repeats finds none, because there is no gateway.
+func (simulatedViews) Repeats(context.Context, string, op.Nonce) ([]op.Nonce, error) { return nil, nil }
+
+// Ended has stored no status, so lists fold all streams.
+func (simulatedViews) Ended(context.Context, []op.Nonce) map[op.Nonce]request.Ended { return nil }
+
+// LateCalls finds none, because nothing watches the host's tasks.
+func (simulatedViews) LateCalls(context.Context) map[op.Nonce][]op.Contested { return nil }
+
+func (p simulatedViews) InBin(ctx context.Context) (all map[int]*bin.Guest, err error) {
+	err = store{p.copy, p.process}.read(ctx, "the guests in the recycle bin", func() {
+		all = must(requesttest.ScannedViews{Ledger: p.copy.memory}.InBin(context.WithoutCancel(ctx)))
+	})
+	return all, err
 }
 
 // openRequests lists the open requests, and sometimes one that has ended.
@@ -128,9 +175,9 @@ func (l openRequests) ofGuest(ctx context.Context, vmid string) ([]op.Nonce, err
 	return append(open, ended...), err
 }
 
-// guestsInCare lists no more guests than it must.
-func (p *process) guestsInCare(ctx context.Context) (found []string, err error) {
-	err = store{p.copy, p}.read(ctx, "the guests that wait", func() {
+// Guests lists no more guests than it must.
+func (p simulatedViews) Guests(ctx context.Context) (found []string, err error) {
+	err = store{p.copy, p.process}.read(ctx, "the guests that wait", func() {
 		for _, stream := range p.copy.guests {
 			if must(bin.Load(context.Background(), p.copy.memory, stream)).NeedsCare(p.Now()) {
 				found = append(found, stream)
@@ -140,9 +187,9 @@ func (p *process) guestsInCare(ctx context.Context) (found []string, err error) 
 	return found, err
 }
 
-// opsOnGuest also returns the ops that the desk has ordered for other guests.
-func (p *process) opsOnGuest(ctx context.Context, vmid int, _ time.Time) (found []op.Nonce, err error) {
-	err = store{p.copy, p}.read(ctx, "the ops on a guest", func() {
+// OnGuest also returns the ops that the desk has ordered for other guests.
+func (p simulatedViews) OnGuest(ctx context.Context, vmid int, _ time.Time) (found []op.Nonce, err error) {
+	err = store{p.copy, p.process}.read(ctx, "the ops on a guest", func() {
 		for _, n := range p.copy.nonces {
 			if o := p.sim.orders[n]; o == nil || o.vmid == vmid {
 				found = append(found, n)
@@ -152,8 +199,8 @@ func (p *process) opsOnGuest(ctx context.Context, vmid int, _ time.Time) (found 
 	return found, err
 }
 
-// unfinishedOn lists the ops in flight on the wanted targets, and those whose target the simulation doesn't know.
-func (p *process) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
+// UnfinishedOn lists the ops in flight on the wanted targets, and those whose target the simulation doesn't know.
+func (p simulatedViews) UnfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
 	all, err := p.pending(ctx)
 	return slices.DeleteFunc(all, func(n op.Nonce) bool {
 		o := p.sim.orders[n]
@@ -161,41 +208,27 @@ func (p *process) unfinishedOn(ctx context.Context, wanted func(op.Target) bool)
 	}), err
 }
 
-// listOps is the service's list of ops, newest first. That list takes the target of an unclaimed op from its request.
-func (p *process) listOps(ctx context.Context, since time.Time, wanted func(op.State, request.Status) bool) (found []op.Nonce, err error) {
-	err = store{p.copy, p}.read(ctx, "the list of ops", func() {
-		ctx, ledger := context.WithoutCancel(ctx), p.copy.memory
-		for _, n := range slices.Backward(p.copy.nonces) {
-			in := request.Streams{Op: must(journal.LoadOp(ctx, ledger, ledger.LedgerID(), n))}
-			began := in.Op.Since
-			if in.Op.Started != nil {
-				began = in.Op.Started.At
-			} else {
-				in.Request = must(request.Load(ctx, ledger, n))
-			}
-
-			if !began.Before(since) && wanted(in.Op.State, request.StatusOf(in, nil, began)) {
-				found = append(found, n)
-			}
-		}
-	})
+// scan runs a search of the whole ledger as one read.
+func (p simulatedViews) scan(ctx context.Context, search func(requesttest.ScannedViews) ([]op.Nonce, error)) (found []op.Nonce, err error) {
+	err = store{p.copy, p.process}.read(ctx, "the list of ops", func() { found = must(search(requesttest.ScannedViews{Ledger: p.copy.memory})) })
 	return found, err
 }
 
-func (p *process) attempted(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
-	return p.listOps(ctx, since, func(state op.State, s request.Status) bool { return !state.Final() && s.Target.Owner() == vmid })
-}
-
-func (p *process) unsuccessful(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error) {
-	return p.listOps(ctx, since, func(state op.State, s request.Status) bool {
-		isOnGuest := s.Target.Guest != nil && (s.Name == guest || strconv.Itoa(s.Target.Owner()) == guest)
-		return state != op.StateSucceeded && isOnGuest
+func (p simulatedViews) Attempted(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
+	return p.scan(ctx, func(v requesttest.ScannedViews) ([]op.Nonce, error) {
+		return v.Attempted(context.WithoutCancel(ctx), vmid, since)
 	})
 }
 
-func (p *process) opsIn(ctx context.Context, wanted op.State, vmid int, since time.Time) ([]op.Nonce, error) {
-	return p.listOps(ctx, since, func(state op.State, s request.Status) bool {
-		return state == wanted && s.Target.Guest != nil && s.Target.Owner() == vmid
+func (p simulatedViews) Unsuccessful(ctx context.Context, guest string, since time.Time) ([]op.Nonce, error) {
+	return p.scan(ctx, func(v requesttest.ScannedViews) ([]op.Nonce, error) {
+		return v.Unsuccessful(context.WithoutCancel(ctx), guest, since)
+	})
+}
+
+func (p simulatedViews) OpsIn(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error) {
+	return p.scan(ctx, func(v requesttest.ScannedViews) ([]op.Nonce, error) {
+		return v.OpsIn(context.WithoutCancel(ctx), state, vmid, since)
 	})
 }
 

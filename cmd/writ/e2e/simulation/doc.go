@@ -19,9 +19,8 @@
 //     undo, and people renew and void it (cleaner_test.go). In some histories, the ledger is
 //     replaced by a backup, or by one of an older version (restored_test.go).
 //
-// The desk for requests lacks some members of its request.Config here: AwaitRequests and Repeats, which strengthen a no, and
-// Ended, Rollbacks, InBin, Detacher, ReadMarks, MaxPause, CheckLists, UnfrozenAt, FrozenAt and Go. The histories in e2e/installations
-// run the real service, which sets all of them.
+// The desk for requests has stand-ins for the views and the service (desk_test.go). There is no gateway, and nothing tends pins. The
+// histories in e2e/installations run the real service.
 //
 // Played histories can't use domain/hosttest, because they pause the host between any two calls to inject a fault there. Their
 // host is also much faster than the real adapter. The model checker has a third host, whose whole state it can copy and compare.

@@ -2,6 +2,7 @@ package pastapi
 
 import (
 	"context"
+	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -42,6 +43,26 @@ func (e idleEngine) Wait(ctx context.Context, n op.Nonce) job.Answer {
 
 type noHost struct{ request.Host }
 
+// A noService only knows the ledger's restores, and has no room for new events.
+type noService struct{ rollbacks request.Rollbacks }
+
+func (noService) Random() op.Claim                              { return op.Claim{} }
+func (noService) CheckSpace() error                             { return errReadOnly }
+func (noService) CheckViews() error                             { return nil }
+func (noService) CheckAllUpgraded() error                       { return errReadOnly }
+func (noService) AliveAt() time.Time                            { return time.Time{} }
+func (noService) SaveAliveAt(time.Time)                         {}
+func (noService) Witness(context.Context, string, uint64) error { return errReadOnly }
+func (s noService) Rollbacks() request.Rollbacks                { return s.rollbacks }
+
 type deskWithoutHost struct{ *request.Desk }
 
 func (deskWithoutHost) Obstacles(context.Context, request.Request) op.Obstacles { return nil }
+
+// Objections searches again after an error, because building a view for the first search can take longer than that may last.
+func (d deskWithoutHost) Objections(ctx context.Context, by request.Caller, r request.Request) ([]*request.No, error) {
+	if all, err := d.Desk.Objections(ctx, by, r); err == nil {
+		return all, nil
+	}
+	return d.Desk.Objections(ctx, by, r)
+}

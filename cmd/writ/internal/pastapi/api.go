@@ -15,16 +15,15 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/keyuse"
 	"github.com/writ-pve/writ/domain/leftover"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
@@ -73,22 +72,21 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		return err
 	}
 
+	l.newView(ctx, guests.View{})
 	var (
 		statuses = l.newView(ctx, status.View{})
 		applied  = l.newView(ctx, appliedkeys.View{})
 		inFlight = l.newView(ctx, &recoveryqueue.Queue{})
 		asked    = l.newView(ctx, requests.View{})
 		stories  = l.newView(ctx, storyview.View{})
-		waiting  = l.newView(ctx, guests.View{})
 		refused  = l.newView(ctx, refusalview.View{})
 
-		who      = journal.Identity{Site: gate.Site{Agent: l.agent, Ledger: provenance.Audience}}
-		then     = stoppedClock{at: l.Time}
-		idle     = idleEngine{store: l.store}
-		policy   = recordedPolicy{engine.NewPolicyBook(l.store, who, then)}
-		orders   = standing.NewBook(l.store, then)
-		keys     = keyuse.NewReader(l.store)
-		readOnly = func() error { return errReadOnly }
+		who    = journal.Identity{Site: gate.Site{Agent: l.agent, Ledger: provenance.Audience}}
+		then   = stoppedClock{at: l.Time}
+		idle   = idleEngine{store: l.store}
+		policy = recordedPolicy{engine.NewPolicyBook(l.store, who, then)}
+		orders = standing.NewBook(l.store, then)
+		keys   = keyuse.NewReader(l.store)
 	)
 	l.prepare = map[string][]func() error{
 		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build}, "refusals": {refused.build},
@@ -97,37 +95,14 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		"people": {func() error { _, err := keys.LastUses(ctx); return err }}, // the route would give up on a large ledger
 	}
 
-	desk, err := request.NewDesk(request.Config{
-		Identity: who, Store: l.store, Policies: policy, Engine: idle, Host: noHost{}, Clock: then, Rollbacks: rollbacks,
-		Requests: lazyIndex{requests.New(asked.Runner, l.store), asked.build}, Bin: true, StandingOrders: orders, Frozen: orders.CheckNotFrozen,
-		Random: func() op.Claim { return op.Claim{} }, CheckSpace: readOnly, UnfrozenAt: orders.UnfrozenAt, FrozenAt: orders.FrozenAt,
-		OnGuest: func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error) {
-			if err := statuses.build(); err != nil {
-				return nil, err
-			}
-			return status.New(statuses.Runner).OnGuest(ctx, vmid, since)
-		},
-		UnfinishedOn: func(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
-			return orderview.Unfinished(ctx, requests.New(asked.Runner, l.store), inFlight.Runner, l.Time, wanted)
-		},
-		OpsIn: func(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error) {
-			if err := statuses.build(); err != nil {
-				return nil, err
-			}
-			return status.New(statuses.Runner).InState(ctx, state, vmid, since)
-		},
-		Guests: func(ctx context.Context) ([]string, error) {
-			if err := waiting.build(); err != nil {
-				return nil, err
-			}
-			return guests.New(waiting.Runner).Streams(ctx, l.Time)
-		},
-	})
+	views := l.deskViews(client.NewBook(who, l.store, then, func() uint64 { return 0 }), then.Now)
+	desk, err := request.NewDesk(who, l.store, then, policy, idle, noHost{}, views, orders, noService{rollbacks}, request.Options{Bin: true})
 	if err != nil {
 		return err
 	}
 	standingDesk, err := standing.NewDesk(standing.Config{
-		Identity: who, Store: l.store, Book: orders, Policies: policy, Engine: idle, Host: noHost{}, Clock: then, CheckSpace: readOnly,
+		Identity: who, Store: l.store, Book: orders, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,
+		CheckSpace: noService{}.CheckSpace,
 	})
 	if err != nil {
 		return err

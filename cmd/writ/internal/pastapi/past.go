@@ -33,16 +33,18 @@ type Ledger struct {
 	// Warnings are reasons why the service may have known more at that time.
 	Warnings []string
 
-	dir        string // for temporary files
-	agent      string // that took over last
-	hasResidue bool   // an op may have left disks behind
-	gateways   instances.Gateways
-	store      *store
-	views      *pebbleviews.Store
-	newMeter   func(verb string) *console.ProgressMeter
-	running    sync.WaitGroup
-	handler    http.Handler
-	prepare    map[string][]func() error // what the routes below /v1/TOPIC need first
+	dir          string // for temporary files
+	agent        string // that took over last
+	hasLateCalls bool
+	hasResidue   bool // an op may have left disks behind
+	gateways     instances.Gateways
+	store        *store
+	views        *pebbleviews.Store
+	byName       map[string]view
+	newMeter     func(verb string) *console.ProgressMeter
+	running      sync.WaitGroup
+	handler      http.Handler
+	prepare      map[string][]func() error // what the routes below /v1/TOPIC need first
 }
 
 // storeName appears in cursors.
@@ -59,7 +61,7 @@ func Load(
 	}
 
 	s := &store{id: src.LedgerID(), streams: make(map[eventstore.StreamID]*stream)}
-	l := &Ledger{IsEnd: true, dir: dir, store: s, newMeter: newMeter}
+	l := &Ledger{IsEnd: true, dir: dir, store: s, newMeter: newMeter, byName: make(map[string]view)}
 	ctx, cancel := context.WithCancel(ctx)
 	release = func() {
 		cancel()
@@ -99,16 +101,30 @@ type view struct {
 func (l *Ledger) newView(ctx context.Context, p projections.Projection) view {
 	data, _ := l.views.View(p.Name()) // it only rejects invalid names
 	runner := projections.New(l.store, storeName, data, p, slog.New(slog.DiscardHandler))
-	return view{runner, data, sync.OnceValue(func() error { return l.build(ctx, runner) })}
+	l.byName[p.Name()] = view{runner, data, sync.OnceValue(func() error { return l.build(ctx, runner) })}
+	return l.byName[p.Name()]
 }
 
-func (l *Ledger) build(ctx context.Context, runner *projections.Runner) error {
+// built returns a view after its build. If that has failed, the view's readers get the error.
+func (l *Ledger) built(p projections.Projection) *projections.Runner {
+	v := l.byName[p.Name()]
+	_ = v.build()
+	return v.Runner
+}
+
+func (l *Ledger) build(ctx context.Context, runner *projections.Runner) (err error) {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer func() {
+		if err != nil {
+			stop(err) // or readers would wait forever
+		}
+	}()
+
 	replay := projections.NewReplay(l.store)
-	if err := replay.Add(ctx, runner); err != nil {
-		return err
-	}
+	_ = replay.Add(ctx, runner) // Run meets the same error
 	l.running.Go(func() { replay.Run(ctx) })
 	l.running.Go(func() { _ = runner.Run(ctx) }) // Lag has its error
+
 	meter := l.newMeter("replayed")
 	defer meter.End()
 	for {

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/client/orders/orderstest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -31,6 +32,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -103,18 +105,17 @@ func (h *ciHistory) start(store eventstore.Store) {
 	h.store = store
 	h.engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Policies: policies, Host: h.host, Executors: h.host.Executors(), Clock: h, Random: newClaim, Log: log,
-		Pending: noRequests{}.Open, StandingOrders: book, Waits: request.WaitsIn(store), ReadOwner: keeper.OwnerOn(h.host),
+		Pending:        func(context.Context) ([]op.Nonce, error) { return nil, nil },
+		StandingOrders: book, Waits: request.WaitsIn(store), ReadOwner: keeper.OwnerOn(h.host),
 		Started: h.host.Started, FindBackup: h.host.FindBackup, RollbackDetection: leader.Detection{HostTime: h.host.Time},
 	})
 	s.must(err)
 	<-h.engine.Ready()
 	hasSpace := func() error { return nil }
-	h.requests, err = request.NewDesk(request.Config{
-		Identity: who, Store: store, Policies: policies, Engine: h.engine, Host: h.host, Clock: h, Random: newClaim, Bin: true,
-		Requests: noRequests{}, StandingOrders: book, CheckSpace: hasSpace, Frozen: func(context.Context) error { return nil },
-		OnGuest: func(context.Context, int, time.Time) ([]op.Nonce, error) { return nil, nil },
-		Guests:  func(context.Context) ([]string, error) { return slices.Clone(h.waiting), nil },
-	})
+	clients := client.NewBook(who, store, h, func() uint64 { return h.engine.Leadership().Epoch })
+	views := unscannedViews{requesttest.ScannedViews{Ledger: storetest.NewMemory(store.LedgerID()), Clients: clients}, h}
+	h.requests, err = request.NewDesk(who, store, h, policies, h.engine, h.host,
+		views, book, requesttest.HealthyService{Draw: newClaim}, request.Options{Bin: true})
 	s.must(err)
 	desk, err := standing.NewDesk(standing.Config{
 		Identity: who, Store: store, Book: book, Policies: policies, Engine: h.engine, Host: h.host, Clock: h, CheckSpace: hasSpace,
@@ -122,11 +123,8 @@ func (h *ciHistory) start(store eventstore.Store) {
 	s.must(err)
 	h.standing = desk
 	s.allowRemovals(desk, who.Site.Audience(), ciPerson.Client, h.Now())
-	h.orders = orders.NewDesk(ctx, orders.Config{
-		Book:  client.NewBook(who, store, h, func() uint64 { return h.engine.Leadership().Epoch }),
-		Store: store, Engine: h.engine, Host: ordersHost{h.host}, Requests: reportingDesk{h.requests, h.made}, Standing: desk,
-		Clock: h, Random: newClaim, UPID: gateway.TaskOf, Link: op.Nonce.Short, Log: log,
-	})
+	h.orders = orders.NewDesk(ctx, clients, store, h, h.engine, ordersHost{Host: h.host},
+		reportingDesk{h.requests, h.made}, desk, hostlikeTasks{orderstest.PlainService{Draw: newClaim}}, log, 0)
 }
 
 func (h *ciHistory) stop() {
@@ -254,23 +252,29 @@ func TestEarlierStaysAddNoReads(t *testing.T) {
 	}
 }
 
-// noRequests lists the requests of a new ledger.
-type noRequests struct{}
+// unscannedViews only list the guests that a history has just removed. They scan an empty ledger, because the real one is too long.
+type unscannedViews struct {
+	requesttest.ScannedViews
 
-func (noRequests) Open(context.Context) ([]op.Nonce, error) { return nil, nil }
-
-func (noRequests) WithPrefix(context.Context, string) ([]op.Nonce, error) { return nil, nil }
-
-func (noRequests) Call(context.Context, op.Nonce) (*client.Order, error) {
-	return nil, nil //nolint:nilnil // as the interface demands
+	history *ciHistory
 }
 
-func (noRequests) List(context.Context, string, request.Query) ([]op.Nonce, string, error) {
-	return nil, "", nil
+func (v unscannedViews) Guests(context.Context) ([]string, error) {
+	return slices.Clone(v.history.waiting), nil
+}
+
+// hostlikeTasks names tasks as the gateway does.
+type hostlikeTasks struct{ orderstest.PlainService }
+
+func (hostlikeTasks) UPID(by orders.Caller, in op.Intent, at time.Time, unique [8]byte) string {
+	return gateway.TaskOf(by, in, at, unique)
 }
 
 // An ordersHost adds what removals don't need to the fake host.
-type ordersHost struct{ *hosttest.Host }
+type ordersHost struct {
+	*hosttest.Host
+	orderstest.NoHostCalls
+}
 
 func (ordersHost) MayReuseVMID(context.Context, int) (bool, error) { return true, nil }
 

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"strings"
@@ -27,37 +26,12 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	book := s.clients
 	taskWatcher := client.NewTaskWatcher(ctx, book, s.Host, clock.Monotonic{}, s.opts.Log)
 	taskWatcher.Snapshots = &client.Snapshots{Host: s.Host, Wanted: s.standingOrders.NeedsSnapshotsOf}
-	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
-	if s.opts.Config.Host.Proxmox.User != "" {
-		recycled, lastRecycled = s.views.bin.Current, g.lastRecycled
+	var lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
+	if s.hasBin() {
+		lastRecycled = g.lastRecycled
 	}
-	desk := orders.NewDesk(ctx, orders.Config{
-		Book:            book,
-		Store:           store,
-		Rollbacks:       s.rollbacks,
-		Engine:          s.promptEngine(),
-		Host:            s.Host,
-		Requests:        s.Desk,
-		Standing:        s.StandingDesk,
-		KeepWarning:     s.StandingDesk.KeepWarning,
-		LiftsKeeps:      s.StandingDesk.LiftsKeeps,
-		Rotations:       s.StandingDesk.RotationsOf,
-		Clock:           clock.System{},
-		Random:          newClaim,
-		Calls:           s.Host,
-		Recycled:        recycled,
-		PeekGuest:       g.peekGuest,
-		UPID:            gateway.TaskOf,
-		Link:            g.whereToApprove,
-		Page:            g.pageOf,
-		WithoutApproval: g.withoutApproval,
-		Patience:        s.opts.Patience,
-		OpenCalls:       s.openCalls,
-		Status:          s.Desk.Status,
-		EndIfOutdated:   s.Desk.EndIfOutdated,
-		Nonces:          s.Desk.Nonces,
-		Log:             s.opts.Log,
-	})
+	desk := orders.NewDesk(ctx, book, store, clock.System{}, s.promptEngine(), s.Host,
+		s.Desk, s.StandingDesk, g, s.opts.Log, s.opts.Patience)
 	g.taskWatcher, g.orders = taskWatcher, desk
 	var waiting func(ctx context.Context, vmid int) ([]string, error)
 	if s.opts.Config.Serve.ProxmoxNotes {
@@ -94,7 +68,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Backups: s.Host, BulkGuests: s.Host.BulkGuests, Users: s.Host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 		Policy: s.policyInForce, OwnPorts: g.ownPorts, Self: self,
 		VMIDs:     g.vmids,
-		PeekGuest: g.peekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
+		PeekGuest: g.PeekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
 	})
 }
 
@@ -158,21 +132,40 @@ func (g *gatewayServer) waitingOn(ctx context.Context, vmid int) (texts []string
 	}
 }
 
-// whereToApprove returns the page or command for approving a request.
-func (g *gatewayServer) whereToApprove(n op.Nonce) string {
-	return cmp.Or(g.pageOf(n), "writ approve "+n.Short())
+// Random implements orders.Service.
+func (*gatewayServer) Random() op.Claim { return newClaim() }
+
+// Rollbacks implements orders.Service.
+func (g *gatewayServer) Rollbacks() request.Rollbacks { return g.service.rollbacks }
+
+// UPID implements orders.Service.
+func (*gatewayServer) UPID(by orders.Caller, in op.Intent, at time.Time, unique [8]byte) string {
+	return gateway.TaskOf(by, in, at, unique)
 }
 
-// pageOf returns the address of a request's page; "" if there is no web page.
-func (g *gatewayServer) pageOf(n op.Nonce) string {
+// OpenCalls implements orders.Service.
+func (g *gatewayServer) OpenCalls(ctx context.Context, now time.Time) ([]*client.Order, error) {
+	return g.service.openCalls(ctx, now)
+}
+
+// Recycled implements orders.Service.
+func (g *gatewayServer) Recycled(ctx context.Context) (map[int]*bin.Guest, error) {
+	if !g.service.hasBin() {
+		return map[int]*bin.Guest{}, nil
+	}
+	return g.service.views.bin.Current(ctx)
+}
+
+// Page implements orders.Service.
+func (g *gatewayServer) Page(n op.Nonce) string {
 	if at := g.service.opts.Config.Serve; at.Web && at.URL != "" {
 		return strings.TrimSuffix(at.URL, "/") + "/#/request/" + string(n)
 	}
 	return ""
 }
 
-// withoutApproval reports whether the policy lets a call pass the gateway.
-func (g *gatewayServer) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
+// WithoutApproval reports whether the policy lets a call pass the gateway.
+func (g *gatewayServer) WithoutApproval(ctx context.Context, in op.Intent) (bool, error) {
 	s := g.service
 	peek := func(ctx context.Context, target op.Target) (op.Facts, error) {
 		c, err := s.Host.PeekConfig(ctx, target)
@@ -181,8 +174,8 @@ func (g *gatewayServer) withoutApproval(ctx context.Context, in op.Intent) (bool
 	return orders.FactReader{Peek: peek, PoolOf: s.Host.PoolOf, All: s.Host.Facts}.Passes(ctx, g.lastPolicy(ctx), s.identity().Site, in)
 }
 
-// peekGuest reads a guest's identity, without its status.
-func (g *gatewayServer) peekGuest(ctx context.Context, target op.Target) (op.Observed, error) {
+// PeekGuest reads a guest's identity, without its status.
+func (g *gatewayServer) PeekGuest(ctx context.Context, target op.Target) (op.Observed, error) {
 	c, err := g.service.Host.PeekConfig(ctx, target)
 	return c.Seen, err
 }

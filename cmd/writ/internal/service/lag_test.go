@@ -52,7 +52,7 @@ func TestReadersMissNothingWhileViewsLag(t *testing.T) {
 			if failed, err := ops.FailedRemovals(ctx, s.Store, task.Target.Guest.VMID); len(failed) != 1 || err != nil {
 				t.Errorf("views %s late: got %+v, %v, want the undecided removal", late, failed, err)
 			}
-			if nonces, err := s.unfinishedOn(ctx, func(on op.Target) bool { return on.Owner() == task.Target.Owner() }); len(nonces) != 1 || err != nil {
+			if nonces, err := s.deskViews().UnfinishedOn(ctx, func(on op.Target) bool { return on.Owner() == task.Target.Owner() }); len(nonces) != 1 || err != nil {
 				t.Errorf("views %s late: got %v, %v, want the op in flight", late, nonces, err)
 			}
 			requesttest.NewStory(t, m, viewtest.Nonce(2)).Made("bot", "alice")

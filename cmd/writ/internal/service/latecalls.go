@@ -66,17 +66,6 @@ func (s *Service) readOp(ctx context.Context, n op.Nonce) (record op.Op, events 
 	return record, events, nil
 }
 
-// lateCallsByOrder implements request.Config.LateCalls. If the view can't be read, writ status says so.
-func (s *Service) lateCallsByOrder(ctx context.Context) map[op.Nonce][]op.Contested {
-	calls, _ := status.New(s.views.of(status.View{})).StoredLateCalls(ctx)
-
-	byOrder := make(map[op.Nonce][]op.Contested)
-	for _, c := range slices.Backward(calls) {
-		byOrder[c.Nonce] = append(byOrder[c.Nonce], c.Contested)
-	}
-	return byOrder
-}
-
 // endedOps lists the ops that have ended, and left something for people to check.
 func (l look) endedOps(ctx context.Context) ([]attention.Entry, error) {
 	calls, err := status.New(l.service.views.of(status.View{})).LateCalls(ctx)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/views/orderview"
+	"github.com/writ-pve/writ/cmd/writ/internal/views/deskviews"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
-	"github.com/writ-pve/writ/projections/status"
 )
 
 // A requestsPart accepts requests and maintains the open ones.
@@ -26,30 +25,16 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	s := p.service
 	limits := s.opts.Config.Limits
 	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
-	ops := status.New(s.views.of(status.View{}))
 
 	s.clients = client.NewBook(s.identity(), s.metrics.Store(s.Store), clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	s.clients.Patience = s.opts.Patience
 
 	var err error
-	s.Desk, err = request.NewDesk(request.Config{
-		Witness: s.vetoes.witness, ReadMarks: s.Host.ReadOwnMarks, Rollbacks: s.rollbacks, LateCalls: s.lateCallsByOrder,
-		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.promptEngine(), Host: s.Host,
-		Requests: requests.New(s.views.of(requests.View{}), s.Store), OnGuest: ops.OnGuest, Detacher: s.Host,
-		Pins: s.Host, AllUpgraded: s.instances.checkAllUpgraded,
-		AwaitRequests: s.views.of(requests.View{}).WaitCaughtUp,
-		Guests: func(ctx context.Context) ([]string, error) {
-			return guests.New(s.views.of(guests.View{})).Streams(ctx, clock.System{}.Now())
-		},
-		Ended:     orderview.Reader(s.views.of(orderview.View{}), s.Store),
-		Attempted: ops.Attempted, Unsuccessful: ops.Unsuccessful, Repeats: s.clients.Repeats,
-		InBin: s.views.bin.Current, UnfinishedOn: s.unfinishedOn, OpsIn: ops.InState,
-		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause, UnfrozenAt: s.standingOrders.UnfrozenAt,
-		Bin:            s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
-		StandingOrders: s.standingOrders, Frozen: s.standingOrders.CheckNotFrozen, FrozenAt: s.standingOrders.FrozenAt,
-		Clock: clock.System{}, Random: newClaim, CheckSpace: s.checkDiskSpace, CheckLists: s.views.whyStopped, Go: w.running.Go,
-		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
-	})
+	s.Desk, err = request.NewDesk(s.identity(), s.metrics.Store(s.features), clock.System{}, sharedPolicy{s}, s.promptEngine(), s.Host,
+		s.deskViews(), s.standingOrders, deskService{s, alive}, request.Options{
+			Bin: s.hasBin(), Go: w.running.Go, MaxPause: maxPause,
+			PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
+		})
 	if err != nil {
 		return err
 	}
@@ -69,6 +54,31 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 		}
 	})
 	return nil
+}
+
+// hasBin reports whether the service has a recycle bin. Without a service user, a lost destroy can't be held back.
+func (s *Service) hasBin() bool { return s.opts.Config.Host.Proxmox.User != "" }
+
+func (s *Service) deskViews() *deskviews.Views {
+	return deskviews.New(s.views.of, s.Store, s.clients, s.views.bin.Current, clock.System{}.Now)
+}
+
+// A deskService implements request.Service.
+type deskService struct {
+	service *Service
+	alive   *heartbeatFile
+}
+
+func (deskService) Random() op.Claim               { return newClaim() }
+func (d deskService) CheckSpace() error            { return d.service.checkDiskSpace() }
+func (d deskService) CheckViews() error            { return d.service.views.whyStopped() }
+func (d deskService) CheckAllUpgraded() error      { return d.service.instances.checkAllUpgraded() }
+func (d deskService) AliveAt() time.Time           { return d.alive.last() }
+func (d deskService) SaveAliveAt(now time.Time)    { d.alive.touch(now) }
+func (d deskService) Rollbacks() request.Rollbacks { return d.service.rollbacks }
+
+func (d deskService) Witness(ctx context.Context, stream string, revision uint64) error {
+	return d.service.vetoes.witness(ctx, stream, revision)
 }
 
 // A keepingEngine voids through the request desk, so that voiding a request also keeps its guest. At a standby, it
@@ -92,9 +102,4 @@ func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order
 // droppedCalls lists the gateway's calls that were given up after a restart.
 func (s *Service) droppedCalls(ctx context.Context) (map[string][]time.Time, error) {
 	return requests.New(s.views.of(requests.View{}), s.Store).DroppedCalls(ctx)
-}
-
-func (s *Service) unfinishedOn(ctx context.Context, wanted func(op.Target) bool) ([]op.Nonce, error) {
-	calls := requests.New(s.views.of(requests.View{}), s.Store)
-	return orderview.Unfinished(ctx, calls, s.views.of(&recoveryqueue.Queue{}), clock.System{}.Now(), wanted)
 }

@@ -15,7 +15,7 @@ import (
 // maxMissing limits how many events a reader checks that the view lacks. With more, folding the orders costs less.
 const maxMissing = 1000
 
-// Reader returns request.Config.Ended for a view whose projection is View. It never waits for the view, and never returns a status
+// Reader returns request.Views.Ended for a view whose projection is View. It never waits for the view, and never returns a status
 // that the ledger has outdated. After an error it returns none.
 func Reader(runner *projections.Runner, ledger eventstore.Reader) func(context.Context, []op.Nonce) map[op.Nonce]request.Ended {
 	return func(ctx context.Context, nonces []op.Nonce) (found map[op.Nonce]request.Ended) {
