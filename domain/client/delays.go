@@ -16,8 +16,8 @@ const (
 	TypeDelayed = "CallDelayed"
 	// CallTimeout is how long a call may take to reach people or a standing order. Later, it would run as a surprise.
 	CallTimeout = 15 * time.Minute
-	// AwaitsTurn is the reason of a call that is only waiting behind others. It chooses how the call is shown, so never reword it.
-	AwaitsTurn = "other deletions on its storage come first"
+	// AwaitsAdmission is the reason of a call that is only waiting behind others. It chooses how the call is shown, so never reword it.
+	AwaitsAdmission = "other deletions on its storage come first"
 	// GaveUpAfterRestart begins the refusal of a call that an earlier leader had accepted, and that no client has waited for since. A
 	// view finds dropped calls by it, for writ status and a notice, so never reword it.
 	GaveUpAfterRestart = "writ gave up on this call after a restart"

@@ -96,7 +96,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	// This wait can be long, so suspensions and fences are checked after it.
 	ctx, cancel := l.whileWanted(t)
 	defer cancel()
-	lock, blocked := e.targets.LockInGroup(ctx, c.Key, turnOf(l.job.Intent()), groupOf(l.job.Intent()))
+	lock, blocked := e.targets.LockInGroup(ctx, c.Key, lockModeOf(l.job.Intent()), groupOf(l.job.Intent()))
 	if err := e.suspension.Suspended(); err != nil && lock != nil {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
@@ -122,11 +122,11 @@ func (e *Engine) holdTarget(l *liveJob, lock *targetlock.Lock) {
 	}
 }
 
-func turnOf(in op.Intent) targetlock.Turn {
+func lockModeOf(in op.Intent) targetlock.Mode {
 	if overrule := in.Params.OverruleShutdown; in.Class == op.GuestStop && overrule != nil && *overrule {
 		return targetlock.Overruling
 	}
-	return targetlock.InTurn
+	return targetlock.InOrder
 }
 
 // groupOf names the ops that queue for the same things before their launch; empty if the op is in no group. Reads of a backup

@@ -269,7 +269,7 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 		return err
 	}
 
-	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), targetlock.InTurn)
+	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), targetlock.InOrder)
 	if lock == nil {
 		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}

@@ -159,14 +159,14 @@ func (in *Streams) addPreparation(s *Status) {
 	}
 
 	s.Phase = PhasePreparing
-	if s.Why == client.AwaitsTurn { // that takes as long as the prune, and needs no help
+	if s.Why == client.AwaitsAdmission { // that takes as long as the prune, and needs no help
 		s.waitFor(NeedQueue, since, time.Time{})
 		s.Remedy = ""
 		return
 	}
 
 	s.waitFor(NeedTarget, since, time.Time{})
-	if s.Class != op.BackupDelete { // its turns don't count, and their length isn't on record
+	if s.Class != op.BackupDelete { // its waits for admission don't count, and their length isn't on record
 		s.ExpiresAt = since.Add(client.CallTimeout)
 	}
 }

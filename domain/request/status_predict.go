@@ -83,7 +83,7 @@ func (in *Streams) addNeed(s *Status, approved bool, now time.Time) {
 		}
 		s.waitFor(NeedBackup, decided, due)
 	default:
-		in.addTurn(s, entering, now)
+		in.addUnattendedNeed(s, entering, now)
 	}
 }
 
@@ -120,8 +120,8 @@ func (in *Streams) addLaterNeed(s *Status) {
 	s.Why = strings.TrimPrefix(s.Why+"; "+why, "; ")
 }
 
-// addTurn is addNeed for an order that runs if no one acts.
-func (in *Streams) addTurn(s *Status, entering bool, now time.Time) {
+// addUnattendedNeed is addNeed for an order that runs if no one acts.
+func (in *Streams) addUnattendedNeed(s *Status, entering bool, now time.Time) {
 	decided := in.Request.newest()
 	due := latest(decided, s.RunsAt)
 	s.WillRun, s.Why = true, in.Remark

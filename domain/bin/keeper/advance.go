@@ -67,7 +67,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 			entry.endPause()
 		}
 	})
-	done, err := k.takeTurn(ctx, stream)
+	done, err := k.lockGuest(ctx, stream)
 	if err != nil {
 		return bin.New(stream), err
 	}
@@ -83,15 +83,15 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	return a.guest, err
 }
 
-// takeTurn waits until no other caller works on a guest. Reconcile and callers often take up the same guest at once. The second op
+// lockGuest waits until no other caller works on a guest. Reconcile and callers often take up the same guest at once. The second op
 // on it would fail, as the first changes its digest.
-func (k *Keeper) takeTurn(ctx context.Context, stream string) (done func(), _ error) {
-	var turn chan struct{}
-	k.editGuestEntry(stream, func(entry *guestEntry) { turn = entry.lock })
-	if !wait.ForSlot(ctx, turn) {
+func (k *Keeper) lockGuest(ctx context.Context, stream string) (done func(), _ error) {
+	var lock chan struct{}
+	k.editGuestEntry(stream, func(entry *guestEntry) { lock = entry.lock })
+	if !wait.ForSlot(ctx, lock) {
 		return nil, refusal.Unavailable("writ is still busy with the guest: try again")
 	}
-	return func() { <-turn }, nil
+	return func() { <-lock }, nil
 }
 
 func (a *advance) run(ctx context.Context) error {

@@ -38,8 +38,8 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	stream := bin.StreamOf(d.Target)
-	// While this call has the guest's turn, no other step looks at the unprotected guest.
-	done, err := k.takeTurn(ctx, stream)
+	// While this call has locked the guest, no other step looks at the unprotected guest.
+	done, err := k.lockGuest(ctx, stream)
 	if err != nil {
 		return false, err
 	}

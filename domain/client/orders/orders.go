@@ -148,7 +148,7 @@ type Desk struct {
 	pending   map[op.Nonce]pendingCall
 	fitChecks map[op.Nonce]fitCheck
 	waitLines map[op.Nonce][]waitLine
-	queues    map[queueKey]chan struct{} // one element for each deletion that has its turn
+	queues    map[queueKey]chan struct{} // one element for each admitted order
 	listedAt  time.Time                  // when Reconcile last read OpenCalls
 }
 

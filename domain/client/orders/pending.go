@@ -14,7 +14,7 @@ import (
 )
 
 // A call that can't be prepared is only tried again while its caller waits for it, and for client.CallTimeout at most. It then ends
-// with its reason. The time in which a call waits for its turn doesn't count, unless it has waited under an earlier leader.
+// with its reason. The time in which a call waits for admission doesn't count, unless it has waited under an earlier leader.
 
 const (
 	// ReconcileEvery is how often [Desk.Reconcile] should be called. It is also the shortest pause between two tries.
@@ -38,8 +38,8 @@ type pendingCall struct {
 	// adoptedAt is when this leader found the call in the ledger. Polls aren't on record, so its client gets time for another.
 	adoptedAt time.Time
 
-	queued bool          // it is waiting for its turn
-	waited time.Duration // for its earlier turns
+	queued bool          // it is waiting for admission
+	waited time.Duration // for its earlier admissions
 }
 
 // age returns the time that counts against the call's limits.
@@ -63,7 +63,7 @@ func (d *Desk) schedule(pending pendingCall) {
 	d.pending[pending.order.Nonce] = pending
 }
 
-// waited returns how long a call has waited for its turns.
+// waited returns how long a call has waited for admission.
 func (d *Desk) waited(n op.Nonce) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -137,7 +137,7 @@ func (d *Desk) reconcileCall(ctx context.Context, pending pendingCall) error {
 
 	switch {
 	case needsReason && pending.queued && queuesOnStorage(o):
-		return d.recordDelay(ctx, pending, client.AwaitsTurn)
+		return d.recordDelay(ctx, pending, client.AwaitsAdmission)
 	case needsReason:
 		return d.recordDelay(ctx, pending, "Proxmox VE is slow to answer, or other calls come first")
 	case busy:
@@ -185,7 +185,7 @@ func (d *Desk) resume(pending pendingCall) {
 		}
 
 		pending = pending.withRecord(o, p.delay)
-		pending.waited = max(pending.waited, d.waited(o.Nonce)) // a turn may have ended since the caller copied the call
+		pending.waited = max(pending.waited, d.waited(o.Nonce)) // a wait may have ended since the caller copied the call
 		now := d.cfg.Clock.Now()
 		left := client.CallTimeout - pending.age(now)
 		isInherited := !pending.adoptedAt.IsZero() && o.Epoch != lead.Epoch

@@ -110,13 +110,13 @@ func (d *Desk) prepareLater(ctx context.Context, pending pendingCall) error {
 	return d.runOrAsk(ctx, call, pending.order, m)
 }
 
-// try makes one try to prepare an order, and records why it has failed. The timeout begins at the order's turn.
+// try makes one try to prepare an order, and records why it has failed. The timeout begins when the order is admitted.
 func (d *Desk) try(ctx context.Context, pending pendingCall, timeout time.Duration, prepare func(context.Context, pendingCall) error) error {
-	endTurn, ok := d.awaitTurn(ctx, &pending)
+	leave, ok := d.admit(ctx, &pending)
 	if !ok {
 		return nil // the next leader continues it
 	}
-	defer endTurn()
+	defer leave()
 
 	d.schedule(pending)
 	defer d.schedule(pending) // the pause counts from the end of the try

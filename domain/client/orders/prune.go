@@ -11,7 +11,7 @@ import (
 )
 
 // ownerFor is readOwner for a call. While a prune arrives, its deletions share one read of each guest that waits or was kept. Otherwise
-// a hundred reads would delay the last order. Each deletion reads the guest again at its turn.
+// a hundred reads would delay the last order. Each deletion reads the guest again when it is admitted.
 func (d *Desk) ownerFor(ctx context.Context, call opCall, vmid int) (op.Observed, error) {
 	read := sync.OnceValues(func() (op.Observed, error) { return d.readOwner(ctx, vmid) })
 	if call.owners != nil {

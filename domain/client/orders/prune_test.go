@@ -68,8 +68,8 @@ func (w *world) holdNextRead(n op.Nonce) (release func()) {
 	return func() { close(released) }
 }
 
-// Reconcile copies a call that is waiting for its turn. Before it acts on that copy, the call gets its turn, and fails once.
-func TestTurnThatEndsDuringReconcileDoesNotCountAgainstCall(t *testing.T) {
+// Reconcile copies a call that is waiting for admission. Before it acts on that copy, the call is admitted, and fails once.
+func TestAdmissionThatEndsDuringReconcileDoesNotCountAgainstCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.takes = 90 * time.Second
@@ -100,7 +100,7 @@ func TestTurnThatEndsDuringReconcileDoesNotCountAgainstCall(t *testing.T) {
 	})
 }
 
-func TestHangingDeletionLosesItsTurn(t *testing.T) {
+func TestHangingDeletionLosesItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.covers, w.hangs = nil, true
@@ -113,7 +113,7 @@ func TestHangingDeletionLosesItsTurn(t *testing.T) {
 
 		clocktest.Pass(2 * time.Second)
 		if len(w.ordered) != 5 {
-			t.Errorf("got %d ops, want that the fifth has its turn although the others hang", len(w.ordered))
+			t.Errorf("got %d ops, want the fifth admitted although the others hang", len(w.ordered))
 		}
 	})
 }
@@ -122,7 +122,7 @@ func TestPruneDropsItsLookAfterAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.takes, w.away = time.Second, 4
-		w.deleteBackupsIn(new(orders.SharedTask), 8) // the first four fail, and then the others have their turn
+		w.deleteBackupsIn(new(orders.SharedTask), 8) // the first four fail, and then the others are admitted
 		clocktest.Pass(3 * time.Second)
 
 		if len(w.looks) != 8 || w.looks[0] == nil || w.looks[0] != w.looks[3] {
@@ -134,14 +134,14 @@ func TestPruneDropsItsLookAfterAnError(t *testing.T) {
 	})
 }
 
-// The keep comes after the call, and before the deletion's turn.
+// The keep comes after the call, and before the deletion is admitted.
 func TestDeletionThatHasWaitedSeesNewKeep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.takes = 10 * time.Second
 		prune := new(orders.SharedTask)
 		w.deleteBackupsIn(prune, 4)
-		synctest.Wait() // otherwise the fifth could get its turn before one of these
+		synctest.Wait() // otherwise the fifth could be admitted before one of these
 
 		last := w.deleteBackupsIn(prune, 5).Order // the first four are repeats
 
@@ -165,7 +165,7 @@ func TestPruneReadsKeptGuestOnceWhileItArrives(t *testing.T) {
 		w.deleteBackupsIn(new(orders.SharedTask), 28)
 		synctest.Wait()
 		if reads := w.guestReads.Load(); reads != 1+4 {
-			t.Errorf("got %d reads of the guest, want one for the prune, and one for each deletion that has its turn", reads)
+			t.Errorf("got %d reads of the guest, want one for the prune, and one for each admitted deletion", reads)
 		}
 		clocktest.Pass(time.Hour)
 	})

@@ -36,7 +36,7 @@ type Lock struct {
 	granted chan struct{} // closed when the target is locked
 	hasSlot bool
 	group   chan struct{} // in which the op has a place; nil if there is none
-	turn    Turn
+	mode    Mode
 
 	// These are guarded by Table.mu.
 	holds    bool // granted is closed
@@ -45,12 +45,12 @@ type Lock struct {
 	harmless bool // see MarkHarmless
 }
 
-// A Turn says how an op waits for its target.
-type Turn uint8
+// A Mode says how an op waits for its target.
+type Mode uint8
 
 // The ways to wait.
 const (
-	InTurn     Turn = iota
+	InOrder    Mode = iota
 	Recovering      // no op overtakes it
 	Overruling      // a stop that ends a shutdown
 )
@@ -64,14 +64,14 @@ func (t *Lock) grant() {
 
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
-func (l *Table) Lock(ctx context.Context, key string, turn Turn) (lock *Lock, whyBlocked op.Obstacle) {
-	return l.LockInGroup(ctx, key, turn, "")
+func (l *Table) Lock(ctx context.Context, key string, mode Mode) (lock *Lock, whyBlocked op.Obstacle) {
+	return l.LockInGroup(ctx, key, mode, "")
 }
 
 // LockInGroup is like Lock, but also waits for one of a group's few places, unless its name is empty. The op keeps that place until
 // LeaveGroup or Unlock.
-func (l *Table) LockInGroup(ctx context.Context, key string, turn Turn, group string) (lock *Lock, whyBlocked op.Obstacle) {
-	lock, locked := l.LockBlocked(ctx, key, turn, func() {})
+func (l *Table) LockInGroup(ctx context.Context, key string, mode Mode, group string) (lock *Lock, whyBlocked op.Obstacle) {
+	lock, locked := l.LockBlocked(ctx, key, mode, func() {})
 	if !locked {
 		l.Unlock(lock)
 		return nil, op.Obstacle{}
@@ -105,9 +105,9 @@ func (l *Table) LockInGroup(ctx context.Context, key string, turn Turn, group st
 // LockBlocked waits for the target even if it is blocked, so that recovery can settle what blocks it. queued
 // is called as soon as the caller is in the queue. If ctx ends first, the caller keeps its place there until
 // Unlock, so that no other op gets the target before it is blocked.
-func (l *Table) LockBlocked(ctx context.Context, key string, turn Turn, queued func()) (lock *Lock, locked bool) {
+func (l *Table) LockBlocked(ctx context.Context, key string, mode Mode, queued func()) (lock *Lock, locked bool) {
 	l.mu.Lock()
-	lock = &Lock{key: key, granted: make(chan struct{}), turn: turn}
+	lock = &Lock{key: key, granted: make(chan struct{}), mode: mode}
 	if len(l.queues[key]) == 0 {
 		lock.grant()
 	}
@@ -139,8 +139,8 @@ func (l *Table) admitStop(key string) {
 		return
 	}
 
-	i := 1 + slices.IndexFunc(queue[1:], func(t *Lock) bool { return t.turn != InTurn })
-	if i == 0 || queue[i].turn != Overruling {
+	i := 1 + slices.IndexFunc(queue[1:], func(t *Lock) bool { return t.mode != InOrder })
+	if i == 0 || queue[i].mode != Overruling {
 		return
 	}
 

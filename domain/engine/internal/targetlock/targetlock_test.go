@@ -12,7 +12,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 		const guest = "qemu/104"
 		locks := NewTable(2)
 		at := func() {}
-		first, _ := locks.Lock(t.Context(), guest, InTurn)
+		first, _ := locks.Lock(t.Context(), guest, InOrder)
 
 		wanted, letGo := context.WithCancel(t.Context())
 		recovery, came := make(chan *Lock), make(chan bool, 1)
@@ -24,7 +24,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 		synctest.Wait()
 		next := make(chan string)
 		go func() {
-			held, why := locks.Lock(t.Context(), guest, InTurn)
+			held, why := locks.Lock(t.Context(), guest, InOrder)
 			if held != nil {
 				why.Text = "nothing: it has the target"
 			}
@@ -63,7 +63,7 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 		{"UPID:pve1", ""},
 	} {
 		locks.Unblock(guest, step.ends)
-		held, why := locks.Lock(t.Context(), guest, InTurn)
+		held, why := locks.Lock(t.Context(), guest, InOrder)
 		if why.Text != step.want {
 			t.Errorf("after %s: blocked by %q, want %q", step.ends, why, step.want)
 		}
@@ -74,10 +74,10 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 }
 
 // queueFor asks for a lock in the background, and returns it when it is granted.
-func queueFor(ctx context.Context, locks *Table, key string, turn Turn) <-chan *Lock {
+func queueFor(ctx context.Context, locks *Table, key string, mode Mode) <-chan *Lock {
 	got := make(chan *Lock, 1)
 	go func() {
-		lock, _ := locks.Lock(ctx, key, turn)
+		lock, _ := locks.Lock(ctx, key, mode)
 		got <- lock
 	}()
 	synctest.Wait()
@@ -89,8 +89,8 @@ func TestOverrulingStopJoinsRunningShutdown(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const guest = "qemu/104"
 			locks := NewTable(1)
-			shutdown, _ := locks.Lock(t.Context(), guest, InTurn)
-			destroy, stop := queueFor(t.Context(), locks, guest, InTurn), queueFor(t.Context(), locks, guest, Overruling)
+			shutdown, _ := locks.Lock(t.Context(), guest, InOrder)
+			destroy, stop := queueFor(t.Context(), locks, guest, InOrder), queueFor(t.Context(), locks, guest, Overruling)
 			if len(stop) > 0 {
 				t.Fatal("the stop has the target before the shutdown has its task")
 			}
@@ -116,7 +116,7 @@ func TestOverrulingStopWaitsForRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guest = "qemu/104"
 		locks := NewTable(3)
-		shutdown, _ := locks.Lock(t.Context(), guest, InTurn)
+		shutdown, _ := locks.Lock(t.Context(), guest, InOrder)
 		locks.Yield(shutdown)
 		queueFor(t.Context(), locks, guest, Recovering)
 		if stop := queueFor(t.Context(), locks, guest, Overruling); len(stop) > 0 {

@@ -11,15 +11,15 @@ import (
 
 // An op that is counted under a standing order must begin within gate.LaunchWithin, and the desk for requests doesn't let a draft queue
 // for long either. So the calls of a large batch wait here, before any of those times begins, and each is judged by the standing orders
-// as they are at its turn.
+// as they are when it is admitted.
 
 const (
-	// callsAtOnce is how many calls of a class have their turn for each client and node. The engine runs no more by default.
+	// callsAtOnce is how many calls of a class are admitted at a time for each client and node. The engine runs no more by default.
 	callsAtOnce = 64
 	// callsInCluster is the same for all nodes together, because they share one queue for tokens. It leaves room for the other nodes if
 	// one falls silent.
 	callsInCluster = 2 * callsAtOnce
-	// deletionsAtOnce is how many deletions of backups have their turn on a storage, which handles them one by one. The engine prepares
+	// deletionsAtOnce is how many deletions of backups are admitted at a time on a storage, which handles them one by one. The engine prepares
 	// two at a time, while the others' tasks run.
 	deletionsAtOnce = 4
 )
@@ -57,9 +57,9 @@ func (d *Desk) queue(key queueKey, places int) chan struct{} {
 	return d.queues[key]
 }
 
-// awaitTurn waits until an order may be prepared, and adds that time to the call's limits. It returns false if the desk stops.
-// Otherwise the caller must call endTurn while the order is still being prepared.
-func (d *Desk) awaitTurn(ctx context.Context, pending *pendingCall) (endTurn func(), ok bool) {
+// admit waits until an order may be prepared, and adds that time to the call's limits. It returns false if the desk stops.
+// Otherwise the caller must call leave while the order is still being prepared.
+func (d *Desk) admit(ctx context.Context, pending *pendingCall) (leave func(), ok bool) {
 	pending.queued = true
 	d.schedule(*pending)
 	began := d.cfg.Clock.Now()
@@ -78,7 +78,7 @@ func (d *Desk) awaitTurn(ctx context.Context, pending *pendingCall) (endTurn fun
 }
 
 // leaveAfterOp leaves the queues once an order's op has ended, or at once if it has none. After gate.LaunchWithin, the op has begun or
-// expired, so a task that hangs doesn't keep its turn.
+// expired, so a task that hangs doesn't keep its place.
 func (d *Desk) leaveAfterOp(ctx context.Context, n op.Nonce, queues []chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, gate.LaunchWithin)
 	defer cancel()
