@@ -127,7 +127,7 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 			return
 		}
 		g.awaitNewGuest(r.Context(), at.Guest.VMID)
-		changed, err := g.cfg.TaskWatcher.Changes(r.Context(), who.Client, at)
+		changed, err := g.cfg.TaskWatcher.BeforeIdentityChange(r.Context(), who.Client, at)
 		if err != nil {
 			replyNotDone(w, c, "writ can't record who changes this guest's identity", err)
 			return

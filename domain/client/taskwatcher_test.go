@@ -123,12 +123,12 @@ func TestChangesRecordsDisguiseFirst(t *testing.T) {
 		}
 		n.set(func(n *node) { n.guest.SMBIOSUUID = "bbbb" }) // another guest by now
 		store.Cut()
-		if _, err := m.Changes(t.Context(), "terraform", at); err == nil {
+		if _, err := m.BeforeIdentityChange(t.Context(), "terraform", at); err == nil {
 			t.Error("without a ledger the change may be passed on")
 		}
 		store.Heal()
 		for range 2 { // it tries again, as it has not heard of an answer
-			if _, err := m.Changes(t.Context(), "terraform", at); err != nil {
+			if _, err := m.BeforeIdentityChange(t.Context(), "terraform", at); err != nil {
 				t.Fatal(err)
 			}
 			n.set(func(n *node) { n.guest = made })
@@ -171,7 +171,7 @@ func TestDelayedChangeMeetsAnotherGuest(t *testing.T) {
 				}); err != nil {
 					t.Fatal(err)
 				}
-				changed, err := m.Changes(t.Context(), "terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}})
+				changed, err := m.BeforeIdentityChange(t.Context(), "terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -212,7 +212,7 @@ func TestChangesFailsIfTheGuestCantBeRead(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := m.Changes(t.Context(), "terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}); err == nil {
+		if _, err := m.BeforeIdentityChange(t.Context(), "terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}); err == nil {
 			t.Error("Changes succeeded without knowing the guest")
 		}
 		if err := b.Read(t.Context(), "terraform", func(h *client.History) {
