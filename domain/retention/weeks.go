@@ -5,9 +5,14 @@ import (
 	"time"
 )
 
-// A rule can lose a backup although none of its numbers gets smaller. The host applies the options in order, and keep-weekly
-// removes all but the newest backup of a week (pve-storage Storage.pm#prune_mark_backup_group). If that week begins in another
-// month, it removes the backup that keep-monthly or keep-yearly would have kept. All other periods lie within one another.
+// Raising a number in a rule can lose a backup. The host applies the options in order, and keep-weekly removes all but the newest backup
+// of a week (pve-storage Storage.pm#prune_mark_backup_group). Hours, days and months lie within the longer periods, but a week can span
+// two months.
+//
+// For example, take backups from Tuesday, 31 March, and Wednesday, 1 April. keep-monthly keeps both. If keep-weekly now reaches that week,
+// it removes the one from March before keep-monthly sees it.
+//
+// Two steps find such a loss. WeekShifts compares the rules, and MayLose then checks the times of the backups.
 
 // The positions in keepOptions.
 const (
@@ -19,13 +24,16 @@ const (
 	keepYearly
 )
 
-// movesWeeks reports whether r applies keep-weekly to backups that old leaves to keep-monthly or keep-yearly.
+// movesWeeks reports whether r may apply keep-weekly to backups that old leaves to keep-monthly or keep-yearly.
 func (r Rule) movesWeeks(old Rule) bool {
-	reachesFurther := !slices.Equal(r.keep[:keepMonthly], old.keep[:keepMonthly])
-	return r.keep[keepWeekly] > 0 && reachesFurther && old.keep[keepMonthly]+old.keep[keepYearly] > 0
+	// Each option begins where the previous one ends. So any option up to keep-weekly decides which weeks that covers.
+	coversOtherWeeks := r.keep[keepWeekly] > 0 && !slices.Equal(r.keep[:keepMonthly], old.keep[:keepMonthly])
+	keptMonthsOrYears := old.keep[keepMonthly] > 0 || old.keep[keepYearly] > 0
+	return coversOtherWeeks && keptMonthsOrYears
 }
 
-// A WeekShift is a guest whose backups on a storage get such a rule. Only their times show whether that loses one.
+// A WeekShift is a guest whose backups on a storage get a rule whose keep-weekly covers other weeks.
+// Only their times show whether that loses one.
 type WeekShift struct {
 	Storage string // as in Run
 	VMID    int
@@ -41,22 +49,35 @@ func (ch Change) WeekShifts() (shifts []WeekShift) {
 	return shifts
 }
 
-func (ch Change) weekShiftsOf(vmid int) (shifts []WeekShift) {
+func (ch Change) weekShiftsOf(vmid int) []WeekShift {
+	return append(ch.weekShiftsInRuns(vmid), ch.weekShiftsOnStorage(vmid)...)
+}
+
+// weekShiftsInRuns compares each run that will back a guest up with the earlier runs that include it.
+func (ch Change) weekShiftsInRuns(vmid int) (shifts []WeekShift) {
 	before := ch.before.Runs(vmid)
 	for _, run := range ch.after.Runs(vmid) {
-		isCovered := func(old Run) bool { return run.isWithin(old) && !run.Rule.movesWeeks(old.Rule) }
-		if i := slices.IndexFunc(before, run.isWithin); i >= 0 && !slices.ContainsFunc(before, isCovered) {
-			shifts = append(shifts, WeekShift{run.Storage, vmid, before[i].Rule})
-		}
-	}
-	// A storage's rule also applies to backups that no job makes.
-	if isStorage := !ch.isJob && !ch.isPool; isStorage && ch.Old.TakesBackups() {
-		node := ch.before.Guests[vmid].Node
-		if old := ch.before.firstRule(node, ch.Old); ch.after.firstRule(node, ch.New).movesWeeks(old) {
-			shifts = append(shifts, WeekShift{ch.id, vmid, old})
+		earlier := slices.DeleteFunc(slices.Clone(before), func(old Run) bool { return !run.isWithin(old) })
+		hasSameWeeks := func(old Run) bool { return !run.Rule.movesWeeks(old.Rule) }
+		if len(earlier) > 0 && !slices.ContainsFunc(earlier, hasSameWeeks) {
+			shifts = append(shifts, WeekShift{run.Storage, vmid, earlier[0].Rule})
 		}
 	}
 	return shifts
+}
+
+// weekShiftsOnStorage checks a storage's own rule, which also applies to backups that no job makes.
+func (ch Change) weekShiftsOnStorage(vmid int) []WeekShift {
+	if ch.isJob || ch.isPool || !ch.Old.TakesBackups() {
+		return nil
+	}
+
+	node := ch.before.Guests[vmid].Node
+	old := ch.before.firstRule(node, ch.Old)
+	if !ch.after.firstRule(node, ch.New).movesWeeks(old) {
+		return nil
+	}
+	return []WeekShift{{ch.id, vmid, old}}
 }
 
 // MayLose reports whether the new rule may remove one of the backups with these times, which the old rule would have kept. The
@@ -71,34 +92,51 @@ func (s WeekShift) MayLose(backups []time.Time) bool {
 	return false
 }
 
-// mayLoseIn looks for a backup whose week has, or may still get, a newer backup in the next month. The newest backup comes first.
+// mayLoseIn is MayLose for one time zone. The newest backup comes first.
 func (s WeekShift) mayLoseIn(zone *time.Location, backups []time.Time) bool {
-	var newest, previous time.Time // of the present week, and of all so far
-	var days int
-	var oldRuleThins bool
+	return slices.ContainsFunc(weeksOf(zone, backups), func(w week) bool { return s.old.keepsTwoOf(w) && !s.old.willThin(w) })
+}
+
+// A week holds the times of the backups in one ISO week.
+type week struct {
+	oldest, newest time.Time
+	// newerBackups and newerDays count the backups of later weeks, and the days that have one of those.
+	newerBackups, newerDays int
+}
+
+// weeksOf groups backups by week. In both lists, the newest comes first.
+func weeksOf(zone *time.Location, backups []time.Time) (weeks []week) {
+	var previous time.Time
+	days := 0
 	for i, at := range backups {
 		at = at.In(zone)
+		switch {
+		case i == 0:
+			weeks = append(weeks, week{newest: endOfWeek(at)}) // the newest week may still get backups
+		case !sameDay(endOfWeek(at), endOfWeek(previous)):
+			weeks = append(weeks, week{newest: at, newerBackups: i, newerDays: days})
+		}
+		weeks[len(weeks)-1].oldest = at
+
 		if i == 0 || !sameDay(at, previous) {
 			days++
 		}
-
-		if i == 0 || !sameDay(endOfWeek(at), endOfWeek(previous)) {
-			newest = at
-			if i == 0 {
-				newest = endOfWeek(at)
-			}
-			// As a recent week ages, it passes through the old rule's keep-weekly, which removes the same backups.
-			isRecent := i == 0 || i < s.old.keep[keepLast] || days <= s.old.keep[keepDaily]
-			oldRuleThins = isRecent && s.old.keep[keepWeekly] > 0
-		}
-
 		previous = at
-		endsKeptPeriod := at.Year() != newest.Year() || (at.Month() != newest.Month() && s.old.keep[keepMonthly] > 0)
-		if endsKeptPeriod && !oldRuleThins {
-			return true
-		}
 	}
-	return false
+	return weeks
+}
+
+// keepsTwoOf reports whether a week spans two years, or two months that r keeps. keep-weekly would only leave its newest backup.
+func (r Rule) keepsTwoOf(w week) bool {
+	spansYears := w.oldest.Year() != w.newest.Year()
+	spansMonths := w.oldest.Month() != w.newest.Month()
+	return spansYears || (spansMonths && r.keep[keepMonthly] > 0)
+}
+
+// willThin reports whether a week is so recent that r's own keep-weekly has yet to reach it. That will remove the same backups.
+func (r Rule) willThin(w week) bool {
+	isRecent := w.newerBackups == 0 || w.newerBackups < r.keep[keepLast] || w.newerDays < r.keep[keepDaily]
+	return isRecent && r.keep[keepWeekly] > 0
 }
 
 func sameDay(a, b time.Time) bool { return a.Year() == b.Year() && a.YearDay() == b.YearDay() }
