@@ -116,6 +116,7 @@ func followLateCall(p *person) {
 func (p *person) wantLateCallTold() {
 	for _, command := range []string{
 		"status", "status " + p.order, "changes", "changes --guest web", "audit why web", "audit why --verify 100",
+		"status " + p.order + " --as-of 1s",
 	} {
 		said := strings.Join(strings.Fields(p.writ(command).text), " ")
 		if !strings.Contains(said, "delayed call") || strings.Contains(said, "outside writ") || strings.Contains(said, "without approval") {

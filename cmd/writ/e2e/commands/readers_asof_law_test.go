@@ -1,8 +1,11 @@
 package commands_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,10 +17,15 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/pastapi"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
 	"github.com/writ-pve/writ/projections/status"
@@ -169,4 +177,60 @@ func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
 			compare(t, s, "--url", w.Service.URL, "--as-of", fmt.Sprint("position:", s.position))
 		}
 	})
+}
+
+// A late no is an objection although its op isn't void.
+func TestAnswerAsOfAMomentHasTheSameObjections(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		addShop(w, 200)
+		first := askRemoval(w, op.QEMU, 200)
+		failNextDestroy(w, "free:1", "")
+		release := approveAndHold(w, first)
+		voidAs(w, "carol", first.Nonce)
+		release()
+
+		second := askRemoval(w, op.QEMU, 200)
+		show := "requests show " + string(second.Nonce)
+		then := askService(t, w, show)
+		if !strings.Contains(then.answers[show], "carol needs it") {
+			t.Fatalf("the service shows no objection: %s", then.answers[show])
+		}
+
+		export := filepath.Join(t.TempDir(), "ledger.ndjson")
+		want(t, 0, "", "audit", "export", "--url", w.Service.URL, "--out", export)
+		compare(t, then, "--export", export, "--as-of", fmt.Sprint("position:", then.position))
+
+		if said := askSlowPast(t, export, "/v1/requests/"+string(second.Nonce)); !strings.Contains(said, "carol needs it") {
+			t.Errorf("after slow builds, the answer has no objection: %s", said)
+		}
+	})
+}
+
+// askSlowPast answers a read from an export, and lets each view take a minute to build, as in a large ledger.
+func askSlowPast(t *testing.T, export, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(export)
+	sitetest.NoError(t, err)
+	src, err := audit.OpenExport(bytes.NewReader(data), int64(len(data)))
+	sitetest.NoError(t, err)
+
+	slowMeter := func(verb string) *console.ProgressMeter {
+		clocktest.Pass(time.Minute)
+		return (&console.Console{Now: time.Now, Err: io.Discard}).NewProgressMeter(verb)
+	}
+	past, release, err := pastapi.Load(t.Context(), src, pastapi.Moment{}, slowMeter)
+	sitetest.NoError(t, err)
+	defer release()
+
+	call, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil)
+	sitetest.NoError(t, err)
+	reply, err := past.RoundTrip(call)
+	sitetest.NoError(t, err)
+	defer reply.Body.Close()
+
+	body, err := io.ReadAll(reply.Body)
+	sitetest.NoError(t, err)
+	return string(body)
 }
