@@ -201,15 +201,31 @@ func TestAnswerAsOfAMomentHasTheSameObjections(t *testing.T) {
 		export := filepath.Join(t.TempDir(), "ledger.ndjson")
 		want(t, 0, "", "audit", "export", "--url", w.Service.URL, "--out", export)
 		compare(t, then, "--export", export, "--as-of", fmt.Sprint("position:", then.position))
+	})
+}
 
-		if said := askSlowPast(t, export, "/v1/requests/"+string(second.Nonce)); !strings.Contains(said, "carol needs it") {
-			t.Errorf("after slow builds, the answer has no objection: %s", said)
+// For a guest in the recycle bin, the search for objections is the first reader of the list of ops, and it has a timeout.
+func TestSlowReplayFindsAllObjections(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewUndoWorld(t)
+		w.Remove(911)
+		guests, _, err := w.Service.Desk.ListBin(t.Context(), request.Caller{ReadsAll: true})
+		sitetest.NoError(t, err)
+
+		export := filepath.Join(t.TempDir(), "ledger.ndjson")
+		want(t, 0, "", "audit", "export", "--url", w.Service.URL, "--out", export)
+
+		path := "/v1/requests/" + string(guests[0].Nonce)
+		quick, slow := askPast(t, export, path, 0), askPast(t, export, path, time.Minute)
+		if slow != quick || !strings.Contains(quick, `"state":"open"`) {
+			t.Errorf("after slow builds, got\n%s\nwant an open request, as in\n%s", slow, quick)
 		}
 	})
 }
 
-// askSlowPast answers a read from an export, and lets each view take a minute to build, as in a large ledger.
-func askSlowPast(t *testing.T, export, path string) string {
+// askPast answers a read from an export, and delays the build of each view, as a large ledger does.
+func askPast(t *testing.T, export, path string, delay time.Duration) string {
 	t.Helper()
 	data, err := os.ReadFile(export)
 	sitetest.NoError(t, err)
@@ -217,7 +233,7 @@ func askSlowPast(t *testing.T, export, path string) string {
 	sitetest.NoError(t, err)
 
 	slowMeter := func(verb string) *console.ProgressMeter {
-		clocktest.Pass(time.Minute)
+		clocktest.Pass(delay)
 		return (&console.Console{Now: time.Now, Err: io.Discard}).NewProgressMeter(verb)
 	}
 	past, release, err := pastapi.Load(t.Context(), src, pastapi.Moment{}, slowMeter)
