@@ -36,13 +36,12 @@ func needsRoot(seen op.Observed) op.Obstacles {
 		list(seen.Archive.RootOnly), command, seen.Node)}
 }
 
-// restoreFails returns an obstacle if the host would lose the guest, even though the destinations are active.
+// restoreFails returns an obstacle if the restore is likely to fail, even though the destinations are active.
 func restoreFails(seen op.Observed) op.Obstacles {
 	if seen.Archive == nil || len(seen.Archive.Failures) == 0 {
 		return nil
 	}
-	return op.Obstacles{op.Obstaclef(op.FieldRestore,
-		"the restore would fail, and could lose the guest, because %s", strings.Join(seen.Archive.Failures, ". Also, "))}
+	return op.Obstacles{op.Obstaclef(op.FieldRestore, "%s", strings.Join(seen.Archive.Failures, ". Also, "))}
 }
 
 // storagesOff returns an obstacle if a restore can only fail. The host deletes a machine's disks before it activates the storages

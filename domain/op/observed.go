@@ -185,6 +185,8 @@ type VolumeSeen struct {
 	// clone or a replication job. Neither is recorded.
 	Guests     []VolumeUser `json:"-"`
 	OtherUsers bool         `json:"-"`
+	// BackupOf is the type of the guest in a backup; empty if the host's list doesn't show it. It isn't recorded.
+	BackupOf GuestType `json:"-"`
 	// Damaged reports whether a backup has failed its verification. RootOnly lists the settings that only root@pam can restore
 	// from it. Neither is recorded.
 	Damaged  bool     `json:"-"`
@@ -193,7 +195,7 @@ type VolumeSeen struct {
 	// is unknown. Neither is recorded.
 	StoragesOff       []string `json:"-"`
 	StoragesUnchecked []string `json:"-"`
-	// Failures says what else would make that restore fail half-way, each with a way around. It isn't recorded.
+	// Failures says what else may make that restore fail, each with a way around. It isn't recorded.
 	Failures []string `json:"-"`
 	// Unproven says why the destinations of that restore aren't proven to work. It isn't recorded.
 	Unproven string `json:"-"`

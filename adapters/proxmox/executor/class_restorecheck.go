@@ -23,9 +23,17 @@ const (
 	destinationsTimeout = 24 * time.Second
 )
 
+var guestKinds = map[op.GuestType]string{op.QEMU: "virtual machine", op.LXC: "container"}
+
 // checkArchive adds to seen.Archive what would make its restore fail: its settings, the present drives, and the storages that must
 // take its disks.
 func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed, present inventory.GuestConfig) error {
+	if kind := seen.Archive.BackupOf; kind != "" && kind != seen.Type {
+		seen.Archive.Failures = []string{fmt.Sprintf("the backup is of a %s, so it can't replace a %s: "+
+			"choose another backup, or restore this one to a free VMID", guestKinds[kind], guestKinds[seen.Type])}
+		return nil
+	}
+
 	launches := a.Nonce != ""
 	archive, unread := archiveInTime(ctx, h, seen, launches)
 	if inventory.HadNoTurn(unread) {
@@ -35,7 +43,8 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 
 	failures, unchecked := h.RestoreFailures(ctx, seen, present, archive, a.Intent.Params)
 	if seen.Archive.Damaged && inventory.HasDisksToLose(seen, present) {
-		failures = append(failures, "the backup has failed its verification: restore it to a free VMID, or choose another backup")
+		failures = append(failures, "the backup has failed its verification: verify it again, as the cause may have passed. "+
+			"If it still fails, restore it to a free VMID, or choose another backup")
 	}
 	seen.Archive.Failures = failures
 
@@ -43,6 +52,9 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 		seen.Archive.Unproven = "only the backup's configuration names the storage, and it can't be read: " + hostsReason(unread)
 	} else {
 		checkDestinations(ctx, h, seen, present, archive, a.Intent.Params)
+	}
+	if found := seen.Archive.Failures; len(found) > 0 {
+		found[0] = "the restore may fail and lose the guest, because " + found[0]
 	}
 	if unchecked != nil && seen.Archive.Unproven == "" {
 		seen.Archive.Unproven = "the list of storages can't be read: " + unchecked.Error()

@@ -1,6 +1,7 @@
 package executor_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -272,6 +273,55 @@ func TestRestoreIsRefusedIfItMayReuseContainersMissingVolume(t *testing.T) {
 		}
 
 		if _, why := r.Look(in); (why != "") != c.fails || strings.Contains(why, "free VMID") != c.fails {
+			t.Errorf("%+v: got the obstacles %q", c, why)
+		}
+	}
+}
+
+// The test sends each restore despite its obstacles, to compare them with what the host does.
+func TestRestoreIsRefusedExactlyIfHostCannotDeleteMissingVolume(t *testing.T) {
+	for typ, fails := range map[string]bool{"lvm": true, "rbd": true, "btrfs": true, "lvmthin": false, "zfspool": false, "dir": false} {
+		t.Run(typ, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, false)
+			r.Sim.AddStorage(pvesim.Storage{ID: "san", Type: typ, Content: []string{"rootdir"}})
+			r.Guest(pvesim.LXC)
+			in := proxmoxtest.RestoreOf(pvesim.LXC, r.Backup(107))
+			in.Params.Storage = "local-lvm"
+
+			names := map[string]string{"btrfs": "107/vm-107-disk-5.raw", "dir": "107/vm-107-disk-5.raw", "zfspool": "subvol-107-disk-5"}
+			r.Sim.EditGuest(107, driveSettings{"mp5": "san:" + cmp.Or(names[typ], "vm-107-disk-5") + ",mp=/srv"})
+
+			if _, why := r.Look(in); (why != "") != fails || strings.Contains(why, "free VMID") != fails {
+				t.Errorf("got the obstacles %q, want a refusal: %t", why, fails)
+			}
+
+			ending := r.Order(in).Play()
+			if g, _ := r.Sim.Guest(107); (g.Config["rootfs"] == "") != fails {
+				t.Errorf("got the configuration %v, want a lost container: %t (%s)", g.Config, fails, ending.Reasons())
+			}
+		})
+	}
+}
+
+func TestRestoreIsRefusedIfBackupIsOfOtherKind(t *testing.T) {
+	for _, c := range []struct {
+		kind    pvesim.Kind
+		backup  string
+		refused bool
+	}{
+		{pvesim.QEMU, "vzdump-lxc-108-2026_01_02-03_04_05.tar.zst", true},
+		{pvesim.LXC, "vzdump-qemu-108-2026_01_02-03_04_05.vma.zst", true},
+		{pvesim.QEMU, "vzdump-qemu-108-2026_01_02-03_04_05.vma.zst", false},
+		{pvesim.LXC, "vzdump-lxc-108-2026_01_02-03_04_05.tar.zst", false},
+		{pvesim.LXC, "renamed.tar.zst", false},
+	} {
+		r := proxmoxtest.NewClassRig(t, false)
+		r.Guest(c.kind)
+		volid := "local:backup/" + c.backup
+		r.Add(r.Sim.AddVolume(pvesim.Volume{Node: "pve1", VolID: volid, Content: "backup", Size: 1 << 20}))
+
+		_, why := r.Look(proxmoxtest.RestoreOf(c.kind, volid))
+		if (why != "") != c.refused || strings.Contains(why, "container") != c.refused || strings.Contains(why, "lose") {
 			t.Errorf("%+v: got the obstacles %q", c, why)
 		}
 	}

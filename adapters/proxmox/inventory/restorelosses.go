@@ -34,10 +34,9 @@ func (cl *Cluster) ExpectedLosses(ctx context.Context, seen op.Observed, present
 		return nil, nil
 	}
 
-	var losses []string
-	if missing := ReusableNames(seen, p); len(missing) > 0 {
-		losses = append(losses, fmt.Sprintf("the container is missing %s, and the host would delete a new volume with that name: "+
-			"restore to a free VMID", strings.Join(missing, ", ")))
+	losses, err := cl.missingVolumeLosses(ctx, seen, p)
+	if err != nil {
+		return losses, briefly(err)
 	}
 
 	chain, err := cl.CloudInitOnVolumeChain(ctx, seen.Node, a, p)
@@ -45,12 +44,44 @@ func (cl *Cluster) ExpectedLosses(ctx context.Context, seen op.Observed, present
 		return losses, briefly(err)
 	}
 	if chain != "" {
-		losses = append(losses, fmt.Sprintf("the host can't create the backup's qcow2 cloud-init drive on storage %s, "+
+		losses = append(losses, fmt.Sprintf("newer hosts can't create the backup's qcow2 cloud-init drive on storage %s, "+
 			"which has snapshot-as-volume-chain: choose another storage", chain))
 	}
 
 	shortages, err := cl.thickShortages(ctx, seen, present, a, p)
 	return append(losses, shortages...), err
+}
+
+// ignoresMissingVolume lists the types of storage that delete a missing volume without an error. Thick LVM, RBD, btrfs and ZFS over
+// iSCSI fail, and other plugins may (pve-storage, #free_image of each plugin).
+var ignoresMissingVolume = []string{"dir", "nfs", "cifs", "cephfs", "glusterfs", "lvmthin", "zfspool"}
+
+// missingVolumeLosses describes the missing volumes at which a container's restore may fail. The host deletes the old volumes last, and
+// removes the whole container if that fails (pve-container LXC.pm#destroy_lxc_container).
+func (cl *Cluster) missingVolumeLosses(ctx context.Context, seen op.Observed, p op.Params) (losses []string, _ error) {
+	if seen.Type != op.LXC {
+		return nil, nil
+	}
+
+	st, err := ReadStorages(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+
+	reusable := ReusableNames(seen, p)
+	undeletable := slices.DeleteFunc(slices.Clone(seen.Volumes), func(volid string) bool {
+		isIgnored := slices.Contains(ignoresMissingVolume, st.StorageOf(volid).Type)
+		return !seen.IsMissing(volid) || isIgnored || slices.Contains(reusable, volid)
+	})
+
+	const loss = "the container is missing %s, and %s: restore to a free VMID"
+	if len(reusable) > 0 {
+		losses = append(losses, fmt.Sprintf(loss, strings.Join(reusable, ", "), "the host deletes a new volume if it gets that name"))
+	}
+	if len(undeletable) > 0 {
+		losses = append(losses, fmt.Sprintf(loss, strings.Join(undeletable, ", "), "the host may fail to delete a missing volume there"))
+	}
+	return losses, nil
 }
 
 // ReusableNames returns the volumes that a container is missing on its restore's destination. The host may give such a name to a new

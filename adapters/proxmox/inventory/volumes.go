@@ -41,6 +41,10 @@ func (v Volume) Bytes() (int64, bool) {
 	return int64(*n), true
 }
 
+// backupTypes are the types of guests, by the subtype of their backups. The host takes that from the backup's name, and lists "unknown"
+// for a file that was renamed (pve-storage Plugin.pm#get_subdir_files).
+var backupTypes = map[string]op.GuestType{"qemu": op.QEMU, "lxc": op.LXC, "openvz": op.LXC}
+
 // SizeVaries reports whether the size of a volume depends on whether it is active: a logical volume then has the size of
 // the qcow2 image in it.
 func SizeVaries(volid string) bool {
@@ -165,6 +169,7 @@ func (cl *Cluster) ReadVolumeAs(ctx context.Context, node, volid string, need Ne
 		}
 
 		v := &op.VolumeSeen{ID: volid, Size: size, Content: row.Content, Protected: bool(row.Protected)}
+		v.BackupOf = backupTypes[row.Subtype]
 		v.Damaged = row.Verification.State == "failed"
 		if row.CTime != nil {
 			v.CTime = max(0, int64(*row.CTime))

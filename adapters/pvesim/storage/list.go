@@ -220,7 +220,10 @@ func subtype(volid string) string {
 	if strings.Contains(volid, "vzdump-lxc-") || strings.Contains(volid, ":backup/ct/") {
 		return "lxc"
 	}
-	return "qemu"
+	if strings.Contains(volid, "vzdump-qemu-") || strings.Contains(volid, ":backup/vm/") {
+		return "qemu"
+	}
+	return "unknown"
 }
 
 // VolumeNamed parses a volume id and returns its name, or an error text.
