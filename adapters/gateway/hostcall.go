@@ -29,7 +29,7 @@ const needsUsualNode = "this change of the whole cluster needs approval, so it o
 
 // hostCall asks people to approve a call. Once they have, the same call runs its op, and gets the host's answer.
 func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, in op.Intent) {
-	if g.answerShell(w, r, c, who, in) {
+	if g.answerShell(w, r, c, who, in) || g.refuseMaxfiles(w, r, c) {
 		return
 	}
 	if in.Target.Node == "" && g.cfg.Relay.usesFallback(r) {
@@ -184,4 +184,28 @@ func errorIn(r op.Request, a SessionResponse) error {
 		return &host.AnsweredError{Err: err}
 	}
 	return nil
+}
+
+// refuseMaxfiles refuses the retention that Proxmox VE 9 no longer knows, so that people aren't asked to approve a call that can only
+// fail. It reports whether it has answered.
+func (g *Gateway) refuseMaxfiles(w http.ResponseWriter, r *http.Request, c call.Call) bool {
+	if !c.Params.Has("maxfiles") {
+		return false
+	}
+
+	who, err := g.cfg.Callers.credentialOf(r.Header)
+	if err != nil {
+		refuseCaller(w, c, err)
+		return true
+	}
+
+	switch old, err := g.cfg.Callers.isBefore9(r.Context(), who); {
+	case err != nil:
+		refuseCaller(w, c, err)
+	case old:
+		return false
+	default:
+		g.refuse(w, r, c, call.Verdict{Why: "maxfiles: Proxmox VE 9 has no such parameter: use prune-backups, such as prune-backups=keep-last=3"})
+	}
+	return true
 }

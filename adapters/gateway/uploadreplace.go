@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -33,14 +34,14 @@ func (g *Gateway) sparesFilesInUse(w http.ResponseWriter, r *http.Request, c cal
 }
 
 func (g *Gateway) whyUploadHarms(r *http.Request, c call.Call, who Caller) (op.Obstacle, error) {
-	content, name := strings.TrimSpace(c.Params.Get("content")), storedName(strings.TrimSpace(c.Params.Get("filename")))
+	content, name := c.Params.Get("content"), storedName(c.Params.Get("filename"))
 	switch {
-	case !strings.Contains(r.Header.Get("Content-Type"), "boundary="):
+	case !strings.Contains(strings.Join(r.Header.Values("Content-Type"), ","), "boundary"):
 		return op.Obstacle{}, nil // the host refuses it
-	case name == "":
+	case name == "" || content == "":
 		return op.Because("filename: writ can't see which file this upload may replace: begin the form with content, and then the file"), nil
 	case !slices.Contains(uploadContents, content):
-		return op.Obstacle{}, nil // the host refuses it, also if content only follows the file (pve-http-server AnyEvent.pm)
+		return op.Obstacle{}, nil // the host refuses it
 	}
 
 	ctx, part := r.Context(), strings.Split(c.Path, "/")
@@ -84,16 +85,12 @@ func (g *Gateway) whyFileMustStay(r *http.Request, who Caller, path string) (op.
 		"first. To let tools replace such files, add a rule for the topic files to without_approval in the policy", file.Volume, users), nil
 }
 
+// oddCharacter matches one character, or one byte that isn't UTF-8.
+var oddCharacter = regexp.MustCompile(`[^a-zA-Z0-9_.-]`)
+
 // storedName returns the name under which the host stores an upload (pve-storage Storage.pm#normalize_content_filename).
 func storedName(sent string) string {
-	name := []byte(sent[strings.LastIndexAny(sent, `/\`)+1:])
-	for i, b := range name {
-		isAlphanumeric := ('a' <= b && b <= 'z') || ('A' <= b && b <= 'Z') || ('0' <= b && b <= '9')
-		if !isAlphanumeric && b != '.' && b != '-' {
-			name[i] = '_'
-		}
-	}
-	return string(name)
+	return oddCharacter.ReplaceAllString(sent[strings.LastIndexAny(sent, `/\`)+1:], "_")
 }
 
 // nodeNamed returns the name of the node in a call's path, which may be localhost.

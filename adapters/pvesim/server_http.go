@@ -11,6 +11,7 @@ import (
 	"mime/multipart"
 	"net"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -155,6 +156,9 @@ func countRequests(ctx context.Context, _ net.Conn) context.Context {
 
 var errNoUpload = errors.New("upload without a file, or with fields behind it")
 
+// uploadName is the only spelling of a file's name that the host knows. It ignores filename*, and a backslash escapes nothing.
+var uploadName = regexp.MustCompile(`^form-data; name="filename"; filename="([^"]+)"`)
+
 // readUpload reads the form of an upload. It only keeps the size and digest of the file. Fields must precede the file.
 // (pve-http-server: AnyEvent.pm#file_upload_multipart)
 func readUpload(r *http.Request, body io.Reader) (*cluster.Upload, error) {
@@ -170,7 +174,8 @@ func readUpload(r *http.Request, body io.Reader) (*cluster.Upload, error) {
 		if err != nil {
 			return nil, errNoUpload
 		}
-		if part.FileName() == "" {
+		name := uploadName.FindStringSubmatch(part.Header.Get("Content-Disposition"))
+		if name == nil {
 			text, err := io.ReadAll(io.LimitReader(part, cluster.MaxBody))
 			if err != nil {
 				return nil, err
@@ -180,7 +185,7 @@ func readUpload(r *http.Request, body io.Reader) (*cluster.Upload, error) {
 		}
 
 		sum := sha256.New()
-		u.Name = part.FileName()
+		u.Name = strings.TrimSpace(name[1])
 		if u.Size, err = io.Copy(sum, part); err != nil {
 			return nil, err
 		}

@@ -115,6 +115,32 @@ func TestUpload(t *testing.T) {
 	}
 }
 
+func TestUploadIsStoredUnderHostsName(t *testing.T) {
+	for _, c := range []struct{ query, sent, stored string }{
+		{"", `filename="büro.iso"`, "b_ro.iso"},
+		{"", "filename=\"b\xfcro.iso\"", "b_ro.iso"},
+		{"", `filename="C:\isos\used.iso"`, "used.iso"},
+		{"", `filename="used.iso"; filename*=UTF-8''free.iso`, "used.iso"},
+		{"&filename=used.iso", `filename="free.iso"`, "used.iso"},
+		{"&filename=used.iso", `filename*=UTF-8''free.iso`, ""},
+	} {
+		sim, sv := serve(t, pvesim.Listen{Plain: true})
+		form := "--b\r\nContent-Disposition: form-data; name=\"filename\"; " + c.sent + "\r\n\r\nimage\r\n--b--\r\n"
+		address := sv.URL + "/api2/json/nodes/pve1/storage/local/upload?content=iso" + c.query
+		sendAs(t, "POST", address, "multipart/form-data; boundary=b", strings.NewReader(form), "Authorization", adminToken)
+
+		stored := ""
+		for _, v := range sim.Volumes() {
+			if name, isImage := strings.CutPrefix(v.VolID, "local:iso/"); isImage {
+				stored = name
+			}
+		}
+		if stored != c.stored {
+			t.Errorf("%+v: got %q", c, stored)
+		}
+	}
+}
+
 // pvedaemon's answers have both headers, and the connection stays open.
 func TestConnectionOfWhatTheDaemonAnswers(t *testing.T) {
 	_, sv := serve(t, pvesim.Listen{Plain: true})

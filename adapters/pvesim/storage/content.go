@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -326,6 +327,17 @@ func checkContent(text string) string {
 	return ""
 }
 
+var (
+	foldersInName = regexp.MustCompile(`^.*[/\\]`)
+	unsafeInName  = regexp.MustCompile(`[^\w.-]`)
+)
+
+// uploadedName drops the folders from a name, and replaces each unsafe character, however many bytes it has.
+// (pve-storage: PVE::Storage#normalize_content_filename)
+func uploadedName(sent string) string {
+	return unsafeInName.ReplaceAllString(foldersInName.ReplaceAllString(sent, ""), "_")
+}
+
 // uploadFile is POST of a file. The call starts after the upload. Its task moves the file to the storage and replaces a file of the same
 // name.
 // (pve-storage: PVE::API2::Storage::Status#upload)
@@ -349,7 +361,7 @@ func uploadFile(c *call) {
 		return
 	}
 
-	volid := st.ID + ":" + content + "/" + c.Params["filename"]
+	volid := st.ID + ":" + content + "/" + uploadedName(c.Params["filename"])
 	c.s.tasks.Fork(c.Call, "imgcopy", "", c.s.tasks.StartStage(),
 		cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 			if _, v := c.s.Volume(t.Node, volid); v != nil {

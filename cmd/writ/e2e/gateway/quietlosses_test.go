@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -111,6 +112,73 @@ func TestUploadOnlyReplacesFileThatMayBeDeleted(t *testing.T) {
 		if a := alice.upload("/nodes/pve1/storage/local/upload", "my_os.iso"); !strings.HasPrefix(a.Status, "200") {
 			t.Errorf("with the rule for files: got %s", a.Status)
 		}
+	})
+}
+
+func TestUploadIsJudgedByNameThatHostUses(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const used = "local:iso/b_ro.iso"
+		w := newCallSite(t)
+		sitetest.NoError(t, w.Sim.AddVolume(pvesim.Volume{VolID: used, Node: "pve1", Content: "iso", Size: 1 << 20}))
+		w.Sim.EditGuest(911, map[string]string{"ide2": used + ",media=cdrom"})
+		var queries []string
+		w.Calls.Sees = func(r pvesim.Request) {
+			if r.Upload != nil {
+				queries = append(queries, r.Query)
+			}
+		}
+		w.Start()
+
+		for _, c := range []struct {
+			query, content, name string
+			passes               bool
+		}{
+			{"", "iso", `filename="büro.iso"`, false},
+			{"", "iso", "filename=\"b\xfcro.iso\"", false},
+			{"", "iso", `filename="C:\isos\b_ro.iso"`, false},
+			{"", "iso", `filename="b_ro.iso"; filename*=UTF-8''free.iso`, false},
+			{"?filename=b%C3%BCro.iso", "iso", `filename="free.iso"`, false},
+			{"?content=iso", "vztmpl", `filename="b_ro.iso"`, false},
+			{"?filename=free.iso", "iso", `filename="b_ro.iso"`, true},
+			{"", "iso", `filename="früh.iso"; filename*=UTF-8''b_ro.iso`, true},
+		} {
+			form := "--b\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\n" + c.content + "\r\n" +
+				"--b\r\nContent-Disposition: form-data; name=\"filename\"; " + c.name + "\r\n\r\nimage\r\n--b--\r\n"
+			address := w.Gateway + "/api2/json/nodes/pve1/storage/local/upload" + c.query
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, address, strings.NewReader(form))
+			sitetest.NoError(t, err)
+			r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
+			r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(pageOf(w, "alice").ticket))
+
+			if a := w.Send(r); strings.HasPrefix(a.Status, "200") != c.passes || strings.Contains(a.Status, used) == c.passes {
+				t.Errorf("%+v: got %s", c, a.Status)
+			}
+		}
+
+		if got, want := strings.Join(queries, " "), "filename=free.iso&content=iso content=iso&filename=fr_h.iso"; got != want {
+			t.Errorf("the host got the queries %q, want what was judged: %q", got, want)
+		}
+	})
+}
+
+func TestMaxfilesOnlyGoesToPeopleIfHostKnowsIt(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newCallSite(t)
+		w.Sim.AddStorage(pvesim.Storage{ID: "pbs", Type: "pbs", Shared: true, Content: []string{"backup"}})
+		w.Start()
+		alice := pageOf(w, "alice")
+
+		if a := alice.call("PUT", "/storage/pbs", "maxfiles=2"); !strings.Contains(a.Message, "prune-backups") || len(w.Requests()) > 0 {
+			t.Errorf("got %q and %d requests, want only a refusal with the fix", a.Message, len(w.Requests()))
+		}
+
+		_, err := w.Sim.Inject(cluster.Fault{
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/version", Status: 200, Reason: "OK", Body: `{"data":{"version":"8.4.5"}}`, Times: -1,
+		})
+		sitetest.NoError(t, err)
+		alice.asks("PUT", "/storage/pbs", "maxfiles=2")
 	})
 }
 
