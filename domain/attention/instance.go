@@ -99,6 +99,9 @@ func OfInstance(i Instance) []Entry {
 		if _, passes := errors.AsType[*leader.TemporaryError](i.Suspended); passes {
 			remedy = "Operations resume once the cause is gone. See writ recovery ls"
 		}
+		if leader.MissedAcceptance(i.Suspended) {
+			remedy = "Do that on this instance's machine"
+		}
 		return []Entry{{Kind: Halted, Text: "No operation starts: " + i.Suspended.Error(), Remedy: remedy, Notify: Elsewhere}}
 	case i.Ready:
 		return nil

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -194,14 +195,81 @@ func TestInstanceThatMissedAnAcceptedRollbackAdvisesNoSecondOne(t *testing.T) {
 				}
 			}
 
-			w.over(t, old, witnessedBy(mark), func(c *engine.Config) { c.Lease, c.RollbackDetection.Shared = lease, true })
+			w.over(t, old, witnessedBy(mark), asSharedLedger)
 			pass(time.Second)
 			why := w.engine.Suspended()
 			if why == nil || !strings.Contains(why.Error(), want) || wasAccepted == strings.Contains(why.Error(), "accept-rollback") {
 				t.Errorf("accepted: %t: got %v, want only the advice %q", wasAccepted, why, want)
 			}
+			if remedy := attention.OfInstance(attention.Instance{Suspended: why})[0].Remedy; strings.Contains(remedy, "cause") == wasAccepted {
+				t.Errorf("accepted: %t: got the remedy %q", wasAccepted, remedy)
+			}
 		})
 	}
+}
+
+func asSharedLedger(c *engine.Config) { c.Lease, c.RollbackDetection.Shared = lease, true }
+
+// newStandby returns a leader, and a standby that has no mark yet.
+func newStandby(t *testing.T, opts ...option) (a, b *world) {
+	t.Helper()
+	a = newWorld(t)
+	a.stop()
+	a.start(sharing(a))
+	pass(time.Hour)
+	return a, newWorldOver(a, "node-b", append(opts, sharing(a), asSharedLedger)...)
+}
+
+func TestStandbyThatNeverLedNoticesOldCopy(t *testing.T) {
+	for _, runs := range []time.Duration{time.Second, 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			mark := new(fakeWitness)
+			a, b := newStandby(t, witnessedBy(mark))
+			pass(runs)
+			b.stop()
+			a.stop()
+			if n := strings.Count(b.log.String(), "begins one"); n != 1 {
+				t.Errorf("after %s, the standby has begun its mark %d times", runs, n)
+			}
+
+			b.over(t, copyOf(t, a.memory, 2), witnessedBy(mark), asSharedLedger)
+			pass(time.Second)
+			if why := b.engine.Suspended(); why == nil || !strings.Contains(why.Error(), "old copy") {
+				t.Errorf("after %s: got %v, want a halt", runs, why)
+			}
+		})
+	}
+}
+
+func TestStandbysFirstMarkHasLeadersTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		mark := new(fakeWitness)
+		newStandby(t, witnessedBy(mark))
+		pass(time.Second)
+		if at := mark.now().At; at.Before(began) {
+			t.Errorf("the mark has the time %s, so an earlier clock would go unnoticed", at)
+		}
+	})
+}
+
+func TestOldReadDoesNotHaltNewStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		database, mark := new(cluster), new(fakeWitness)
+		a, b := newStandby(t, witnessedBy(mark), func(c *engine.Config) {
+			database.Store = c.Store
+			database.depose()
+			c.Store = database
+		})
+		a.wantOutcome(a.runToEnd(signed(t, order(web3()))), job.Succeeded)
+		pass(time.Second)
+		database.reconnect()
+		pass(3 * time.Minute)
+
+		if why := b.engine.Suspended(); why != nil || mark.now().Position == 0 {
+			t.Errorf("got the halt %v and the mark %+v, want only a mark", why, mark.now())
+		}
+	})
 }
 
 func TestCheckAbsentFindsOnlyRunningLeaders(t *testing.T) {

@@ -154,6 +154,9 @@ func (a *recoveryAPI) listRecovery(ctx context.Context) (Recovery, error) {
 		if passing := new(leader.TemporaryError); errors.As(err, &passing) {
 			out.Remedy = "Launching resumes automatically once the cause is gone. If that takes long, run writ doctor."
 		}
+		if leader.MissedAcceptance(err) {
+			out.Remedy = "Do that on this instance's machine."
+		}
 	}
 
 	// The view may not yet have ops that the engine has only just given up on.

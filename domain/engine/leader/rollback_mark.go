@@ -71,7 +71,7 @@ func (d *Detector) compareOnce(ctx context.Context) error {
 		return &oldLedgerError{
 			why: fmt.Sprintf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted",
 				provenance.Audience, d.cfg.Audience),
-			advice: "Start the service again", missing: true,
+			advice: "Start the service again", missing: true, accepted: true,
 		}
 	}
 
@@ -83,25 +83,94 @@ func (d *Detector) compareOnce(ctx context.Context) error {
 		return fmt.Errorf("read the high-water mark: %w", err)
 	}
 
-	found, err := d.readFromMark(ctx, seen, ok)
+	from := seen
+	if !ok && d.cfg.Shared {
+		if from, ok, err = d.unsavedMark(ctx); err != nil {
+			return fmt.Errorf("begin a high-water mark: %w", err)
+		}
+	}
+
+	found, err := d.readFromMark(ctx, from, ok)
 	if err != nil {
 		return fmt.Errorf("compare the ledger with its high-water mark: %w", err)
 	}
+
+	d.advance(found)
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.saved = seen
 	d.compared = true
+	if seen.At.After(d.agreed) {
+		d.agreed = seen.At
+	}
+	return nil
+}
+
+// unsavedMark returns the mark of an instance that has saved none yet, and begins one if necessary. It returns false if no instance
+// has ever led: the first takeover begins the mark then.
+func (d *Detector) unsavedMark(ctx context.Context) (Mark, bool, error) {
+	d.mu.Lock()
+	m := d.newest
+	m.At = d.earliest
+	d.mu.Unlock()
+	if m.Ledger != "" {
+		return m, true, nil
+	}
+
+	end, err := d.findEnd(ctx)
+	if err != nil || end.mark.Ledger == "" {
+		return Mark{}, false, err
+	}
+
+	d.cfg.Log.Warn("this instance has no high-water mark of the ledger yet, and begins one")
+	d.advance(end)
+	m = end.mark
+	m.At = end.at
+	return m, true, nil
+}
+
+// findEnd returns an event at the ledger's end, with the leader's latest time. It returns the zero value if no instance has ever led.
+//
+// It appends that event. The newest one on record may be the database's own, which can expire, and would then look like a rollback.
+func (d *Detector) findEnd(ctx context.Context) (ledgerEnd, error) {
+	agent := d.cfg.Identity.Site.Agent
+	takeover, err := d.cfg.Store.Head(ctx, eventstore.StreamID(op.AgentStream(agent)))
+	if errors.Is(err, eventstore.ErrStreamNotFound) {
+		return ledgerEnd{}, nil
+	}
+	if err != nil {
+		return ledgerEnd{}, err
+	}
+
+	if err := d.proveCurrent(ctx); err != nil {
+		return ledgerEnd{}, err
+	}
+
+	end := ledgerEnd{mark: Mark{Ledger: d.cfg.Store.LedgerID()}}
+	end.include(takeover)
+	for _, stream := range []string{op.AliveStream(agent), op.StandbyPrefix + agent} {
+		switch head, err := d.cfg.Store.Head(ctx, eventstore.StreamID(stream)); {
+		case err == nil:
+			end.include(head)
+		case !errors.Is(err, eventstore.ErrStreamNotFound):
+			return ledgerEnd{}, err
+		}
+	}
+	return end, nil
+}
+
+// advance notes the newest event and the latest time that a read has found.
+func (d *Detector) advance(found ledgerEnd) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
 	if found.mark.Position > d.newest.Position {
 		d.newest = found.mark
 	}
 	if found.at.After(d.earliest) {
 		d.earliest = found.at
 	}
-	if seen.At.After(d.agreed) {
-		d.agreed = seen.At
-	}
-	return nil
 }
 
 // PassedMark reports whether the ledger was compared with its mark, and isn't known to be an old copy.
@@ -130,6 +199,14 @@ func CheckMark(ctx context.Context, store eventstore.Store, detection Detection)
 type oldLedgerError struct {
 	why, advice string
 	missing     bool // the cause may be an event that a read has missed
+	accepted    bool // people have already accepted the rollback
+}
+
+// MissedAcceptance reports whether an instance has halted because it has missed a rollback that people accepted. Such an error names
+// both its cause and all steps to take.
+func MissedAcceptance(err error) bool {
+	old, ok := errors.AsType[*oldLedgerError](err)
+	return ok && old.accepted
 }
 
 func (o *oldLedgerError) Error() string { return o.why + ". " + o.advice }
@@ -192,7 +269,6 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 			return found, err
 		}
 		if !marked && d.cfg.Shared {
-			d.cfg.Log.Warn("this instance has no high-water mark of the ledger yet, and begins one")
 			return found, nil
 		}
 		if !marked {
@@ -214,7 +290,7 @@ func (d *Detector) explainMissing(ctx context.Context, seen Mark) error {
 	if d.cfg.Shared {
 		if accepted := lastAcceptance(ctx, d.cfg.Store); accepted.After(seen.At) {
 			why += ", and people have already accepted that rollback on " + accepted.UTC().Format(time.RFC3339)
-			return &oldLedgerError{why: why, advice: adviceAfterAcceptance, missing: true}
+			return &oldLedgerError{why: why, advice: adviceAfterAcceptance, missing: true, accepted: true}
 		}
 	}
 	return &oldLedgerError{why: why + ": it is an old copy, or another one", advice: adviceForOldCopy, missing: true}
