@@ -65,7 +65,7 @@ type Config struct {
 
 	RecoverEvery  time.Duration // between two scans of recovery; 0 means 5 s
 	Queue         int           // maximum number of claimed ops that haven't ended; 0 means 1024
-	Parallel      int           // maximum number of ops that run at a time; 0 means 64
+	Parallel      int           // maximum number of ops that run at a time, apart from four urgent stops; 0 means 64
 	AppendTimeout time.Duration // 0 means 10 s
 	// MakesTokens means that each launch makes a token, which the host does one at a time. Ops then take turns.
 	MakesTokens bool

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/internal/turns"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -43,21 +44,31 @@ func (e *Engine) takeTurn(l *liveJob, c job.TakeTurn) job.TurnTaken {
 
 func ticketOf(o op.Op, c job.TakeTurn) turns.Ticket {
 	s := o.Started
-	isStop := s.Class == op.GuestStop || s.Class == op.GuestShutdown
-
 	return turns.Ticket{
 		Class:    s.Class,
 		Node:     c.Node,
 		Storages: fmt.Sprint(s.Facts.Storages),
 		Since:    s.At,
-		Urgent:   isStop && s.Standing == nil,
+		Urgent:   priorityOf(o) != targetlock.Ordinary,
 	}
 }
 
-// yieldTurnDuring passes the turn on if a command holds up an op that isn't announced yet. The job then takes another turn before its
-// next last look. Call the result when the command has ended.
+// priorityOf lets a person's stop or shutdown come first.
+func priorityOf(o op.Op) targetlock.Priority {
+	switch s := o.Started; {
+	case s.Standing == nil && s.Class == op.GuestStop:
+		return targetlock.UrgentStop
+	case s.Standing == nil && s.Class == op.GuestShutdown:
+		return targetlock.UrgentShutdown
+	}
+	return targetlock.Ordinary
+}
+
+// yieldTurnDuring passes the turn on if a command holds up an op that certainly isn't announced yet. The job then takes another turn
+// before its next last look. Any other op keeps its turn, because the turns limit how many calls can follow a cancellation.
+// Call the result when the command has ended.
 func (e *Engine) yieldTurnDuring(l *liveJob, cmd job.Command) (done func()) {
-	if l.turn == nil || l.job.Op().State != op.StateStarted {
+	if l.turn == nil || l.job.MayBeAnnounced() {
 		return func() {}
 	}
 

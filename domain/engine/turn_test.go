@@ -3,7 +3,9 @@ package engine_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,6 +142,38 @@ func TestQueuedOpWithSlowAnnouncementLooksAgainUnlessDeclined(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOpThatMayBeAnnouncedKeepsItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ready := make(chan struct{})
+		w := newWorld(t, makingTokens(ready))
+		var tried sync.Map
+		w.store.Change(func(f *storetest.Faulty) {
+			f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
+				if _, again := tried.LoadOrStore(c.Events[0].ID, true); !again && c.Events[0].Type == op.TypeLaunching {
+					return storetest.DoneButFailed
+				}
+				return 0
+			}
+		})
+
+		docs := manyOrders(t, w, 60)
+		for _, d := range docs {
+			w.wantOutcome(w.engine.RunSignedJob(t.Context(), signed(t, d)), job.InFlight)
+		}
+		pass(3 * time.Second)
+		announced := slices.DeleteFunc(slices.Clone(docs), func(d signedop.Document) bool { return w.op(d.Nonce).State == op.StateStarted })
+		if len(announced) != 4 {
+			t.Errorf("%d ops are announced, want the four that have the node's turns", len(announced))
+		}
+
+		close(ready)
+		pass(time.Minute)
+		if sent := w.host.LaunchCount(); sent != len(docs) {
+			t.Errorf("%d calls were sent, want %d", sent, len(docs))
+		}
+	})
 }
 
 func TestLeaderSendsReadyCallOnlyWithinItsLease(t *testing.T) {

@@ -100,3 +100,7 @@ func (j *Job) Nonce() op.Nonce {
 	}
 	return j.op.Nonce
 }
+
+// MayBeAnnounced reports whether the attempt's announcement is on record, or may get there: the job repeats an append whose outcome is
+// unknown without another check.
+func (j *Job) MayBeAnnounced() bool { return j.op.State != op.StateStarted || j.phase == phaseAnnounce }

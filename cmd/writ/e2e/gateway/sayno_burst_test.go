@@ -313,28 +313,42 @@ func TestSilenceDuringBatchDelaysNoOpElsewhere(t *testing.T) {
 	}
 }
 
+// Both batches take all of limits.parallel.
 func TestPersonsStopOvertakesBatch(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	bubbletest.Run(t, func(t *testing.T) {
-		w := newBurstWorld(t)
-		paths := addBatch(w, 300, 40, "local-lvm", "pve1")
-		w.Call(w.Host, http.MethodPost, "/nodes/pve1/qemu/105/status/start")
-		clocktest.Pass(10 * time.Minute)
-		spec := sitetest.Destroy105()
-		spec.Intent.Class = op.GuestStop
-		stop := requestAtDesk(w, spec)
+	for name, silent := range map[string]bool{"healthy storage": false, "silent storage": true} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := newBurstWorld(t)
+				paths := addBatch(w, 300, 130, "ceph", fourNodes...)
+				w.Call(w.Host, http.MethodPost, "/nodes/pve1/qemu/105/status/start")
+				clocktest.Pass(10 * time.Minute)
+				spec := sitetest.Destroy105()
+				spec.Intent.Class = op.GuestStop
+				stop := requestAtDesk(w, spec)
 
-		delayTokens(w, 250*time.Millisecond)
-		calls := watchHost(w)
-		sendDeletes(w, paths)
-		calls.await(2)
+				delayTokens(w, 250*time.Millisecond)
+				calls := watchHost(w)
+				sendDeletes(w, paths)
+				calls.await(2)
+				if silent {
+					holdCalls(w, cluster.Fault{Method: http.MethodGet, Path: "/nodes/*/storage/ceph/**"})
+					clocktest.Pass(10 * time.Second)
+				}
 
-		w.Sign(stop)
-		clocktest.Pass(3 * time.Second)
-		if state := recordedOp(w, stop.Nonce).State; state != op.StateTaskRunning && state != op.StateSucceeded {
-			t.Errorf("after three seconds, the stop is %s", state)
-		}
-	})
+				began := time.Now()
+				w.Sign(stop)
+				for recordedOp(w, stop.Nonce).Running == nil && time.Since(began) < 5*time.Minute {
+					clocktest.Pass(100 * time.Millisecond)
+				}
+				took := time.Since(began)
+				t.Log("the stop had its task after", took)
+				if took > 5*time.Second {
+					t.Error("want five seconds at most")
+				}
+			})
+		})
+	}
 }
 
 // An election is a time in which the database doesn't answer. Its client waits for up to ten seconds.

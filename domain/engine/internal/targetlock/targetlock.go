@@ -9,12 +9,11 @@ import (
 	"sync"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/wait"
 )
 
 // A Table holds the locks of all targets. Its methods may be called concurrently.
 type Table struct {
-	slots chan struct{} // one for each op that is running
+	slots slots
 
 	mu      sync.Mutex // guards what follows
 	queues  map[string][]*Lock
@@ -22,10 +21,10 @@ type Table struct {
 	groups  map[string]chan struct{}      // see LockInGroup
 }
 
-// NewTable returns an empty table. At most parallel ops run at a time.
+// NewTable returns an empty table. At most parallel ops run at a time, apart from those in the spare slots.
 func NewTable(parallel int) *Table {
 	return &Table{
-		slots: make(chan struct{}, parallel), queues: make(map[string][]*Lock),
+		slots: newSlots(parallel), queues: make(map[string][]*Lock),
 		blocked: make(map[string]map[string]Blocker), groups: make(map[string]chan struct{}),
 	}
 }
@@ -34,7 +33,7 @@ func NewTable(parallel int) *Table {
 type Lock struct {
 	key     string
 	granted chan struct{} // closed when the target is locked
-	hasSlot bool
+	slot    chan struct{} // in which the op has its slot; nil if there is none
 	group   chan struct{} // in which the op has a place; nil if there is none
 	mode    Mode
 
@@ -65,12 +64,12 @@ func (t *Lock) grant() {
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
 func (l *Table) Lock(ctx context.Context, key string, mode Mode) (lock *Lock, whyBlocked op.Obstacle) {
-	return l.LockInGroup(ctx, key, mode, "")
+	return l.LockInGroup(ctx, key, mode, "", Ordinary)
 }
 
 // LockInGroup is like Lock, but also waits for one of a group's few places, unless its name is empty. The op keeps that place until
 // LeaveGroup or Unlock.
-func (l *Table) LockInGroup(ctx context.Context, key string, mode Mode, group string) (lock *Lock, whyBlocked op.Obstacle) {
+func (l *Table) LockInGroup(ctx context.Context, key string, mode Mode, group string, p Priority) (lock *Lock, whyBlocked op.Obstacle) {
 	lock, locked := l.LockBlocked(ctx, key, mode, func() {})
 	if !locked {
 		l.Unlock(lock)
@@ -85,9 +84,7 @@ func (l *Table) LockInGroup(ctx context.Context, key string, mode Mode, group st
 		l.joinGroup(ctx, lock, group)
 	}
 	if !lock.joined { // all slots may be taken by shutdowns that hang
-		if wait.ForSlot(ctx, l.slots) {
-			lock.hasSlot = true
-		}
+		lock.slot = l.slots.take(ctx, p)
 	}
 
 	// Checked again, as select picks any of several ready cases.
@@ -155,8 +152,8 @@ func (l *Table) admitStop(key string) {
 // Unlock releases a target, or a place in the queue for it.
 func (l *Table) Unlock(lock *Lock) {
 	lock.LeaveGroup()
-	if lock.hasSlot {
-		<-l.slots
+	if lock.slot != nil {
+		<-lock.slot
 	}
 	l.leaveQueue(lock)
 }
