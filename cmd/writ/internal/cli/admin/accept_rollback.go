@@ -92,6 +92,12 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 
+	if !unfinished { // no service can use an unfinished copy
+		if err := a.checkNoLeader(ctx, store, c, leader.ByAcceptRollback, adviceBesideLeader); err != nil {
+			return err
+		}
+	}
+
 	host, err := pvehost.Open(c, log)
 	if err != nil {
 		return err
@@ -115,12 +121,6 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	console.PrintWarnings(a.Err, since.Warnings())
 	if err := a.ConfirmOrExit(ctx, f.yes, "Accept this copy as the valid one?", "Nothing was changed."); err != nil {
 		return err
-	}
-
-	if !unfinished { // no service can use an unfinished copy
-		if err := a.checkNoLeader(ctx, store, c, leader.ByAcceptRollback, adviceBesideLeader); err != nil {
-			return err
-		}
 	}
 
 	if done.Audience, err = a.acceptCopy(ctx, store, c, f.reason, since, unfinished); err != nil {
