@@ -159,7 +159,7 @@ func (e enrolment) hostWarnings(ctx context.Context, role gate.Role, second bool
 		if !slices.ContainsFunc(users, func(user string) bool { return request.IsHostUserOf(user, person) }) {
 			warnings = append(warnings,
 				fmt.Sprintf("Proxmox VE has no user named %[1]s. writ recognises a person's own click by that name: "+
-					"under another one, such as root@pam, %[1]s counts as a second person and can approve it", person))
+					"under any other login except root@pam, %[1]s counts as a second person and can approve it", person))
 		}
 	}
 	return warnings
