@@ -75,7 +75,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 		}
 		const file = "--b\r\nContent-Disposition: form-data; name=\"filename\"; filename=\"boot.iso\"\r\n\r\nx\r\n--b--\r\n"
 		r, err = http.NewRequestWithContext(t.Context(), "POST",
-			w.Gateway+"/api2/json/nodes/pve1/storage/local/upload", strings.NewReader(file))
+			w.Gateway+"/api2/json/nodes/pve1/storage/local/upload?content=iso", strings.NewReader(file))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +88,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 			"alice@pve! : PUT " + at + " delete=net0,cipassword memory=4096 (was 2048) net0 (was virtio=*,bridge=vmbr0): 200",
 			"alice@pve! : POST /nodes/pve1/qemu/911/snapshot snapname=-: 400",
 			"terraform@pve!tf ci: POST /access/users/terraform@pve/token/next: 200",
-			"terraform@pve!tf ci: POST /nodes/pve1/storage/local/upload filename=boot.iso: 400",
+			"terraform@pve!tf ci: POST /nodes/pve1/storage/local/upload content filename=boot.iso: 200",
 		}
 		if got := passedChanges(w); !slices.Equal(got, want) {
 			t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
