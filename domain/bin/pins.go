@@ -129,11 +129,6 @@ type Pins struct {
 	Risk     string
 }
 
-// Covers reports whether the record names this storage.
-func (p Pins) Covers(storage string) bool {
-	return slices.ContainsFunc(p.Places, func(at host.BackupPlace) bool { return at.Storage == storage })
-}
-
 // A PinRecord is the folded PinStream. Copies never change. The zero value is that of an empty stream.
 type PinRecord struct {
 	byVMID map[int]Pins
@@ -147,6 +142,12 @@ func (r PinRecord) Of(vmid int) Pins {
 		return p
 	}
 	return Pins{State: PinsNone}
+}
+
+// Covers reports whether a backup may be pinned: the record has pins for its VMID on its storage. A line in its notes proves nothing
+// without that, because a backup server's sync copies the line too.
+func (r PinRecord) Covers(backup op.Target) bool {
+	return slices.ContainsFunc(r.Of(backup.Owner()).Places, func(at host.BackupPlace) bool { return at.Storage == backup.Storage() })
 }
 
 // VMIDs returns those whose state isn't PinsNone, sorted.

@@ -63,7 +63,7 @@ func (p Pins) AreSetFor(g Guest) bool { return p.State == PinsSet && p.SetAside 
 
 // A PinPlan sorts a guest's backups in one place. Each list has the newest backup first.
 type PinPlan struct {
-	// Exposed are the earlier backups that aren't protected, and Protected those that are.
+	// Exposed are the earlier backups that can be pinned, and Protected those that are protected.
 	Exposed, Protected []op.Target
 	// Room is how many more may be pinned. It leaves one place free for protect_backup, and is negative if that place is taken.
 	Room int
@@ -87,7 +87,7 @@ func (g Guest) PlanPins(list host.BackupList) PinPlan {
 		case b.Began.After(markedAt):
 		case b.Protected:
 			plan.Protected = append(plan.Protected, b.Target)
-		default:
+		case b.Pinnable:
 			plan.Exposed = append(plan.Exposed, b.Target)
 		}
 	}

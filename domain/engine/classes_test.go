@@ -105,7 +105,8 @@ func (u undertaking) run(t *testing.T) (job.Answer, *stillHost) {
 		t.Fatalf("enforce: %v", err)
 	}
 	if u.doc.Class.Benign() {
-		return w.runToEnd(job.Submission{Intent: u.doc.Intent(), SubmittedBy: "ci", Recycling: enginetest.RecyclingFor(u.doc.Intent())}), h
+		in := u.doc.Intent()
+		return w.runToEnd(job.Submission{Intent: in, SubmittedBy: "ci", Recycling: enginetest.RecyclingFor(in), Pinning: in.Class.ChangesPin()}), h
 	}
 	return w.runToEnd(signed(t, u.doc)), h
 }

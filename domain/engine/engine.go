@@ -274,6 +274,9 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}
 	defer e.targets.Unlock(lock)
+	if isHarmless(in) {
+		e.targets.MarkHarmless(lock)
+	}
 
 	if why := e.recovery.whyFenced(in); why.Exists() {
 		return why.Err()

@@ -29,6 +29,9 @@ func (p *Policy) authenticateBenign(s Submission) (*Authenticated, Decision) {
 		return nil, p.refuse(NotPermitted,
 			fmt.Sprintf("intent.class: %s is benign and needs no writ: submit it without an envelope", s.Intent.Class))
 	}
+	if s.Intent.Class.ChangesPin() {
+		return p.authenticatePin(s)
+	}
 	if s.Intent.Class.OrderedBy() != "" {
 		if r, why := mayRecycle(s.Intent, s.Recycling); r != "" {
 			return nil, p.refuse(r, why)

@@ -38,7 +38,7 @@
 //   - one such rule grants the target as it is now        not-permitted
 //
 // Only the request desk can put guests into the recycle bin, and keep them: see
-// recycling.go.
+// recycling.go. Only the recycle bin can pin their backups: see pins.go.
 //
 // The checks of ops under a standing order are in standing.go and standingundo.go.
 //
@@ -94,6 +94,8 @@ type Submission struct {
 	// Recycling is the requested destroy for which the request desk puts the guest into the recycle bin, or keeps it. It may
 	// be unsigned. Nil for all other callers.
 	Recycling *signedop.Document
+	// Pinning means that the recycle bin sets or lifts the temporary protection of a backup. It is false for all other callers.
+	Pinning bool
 }
 
 // Authenticated is a submission that passed Authenticate, so that writ may query the
@@ -107,6 +109,7 @@ type Authenticated struct {
 	standing  *StandingRecord    // only of an op under a standing order
 	setAside  *op.SetAside       // only of a guest in the recycle bin
 	recycling *signedop.Document // only of an op that puts a guest there, or keeps it
+	pinning   bool
 }
 
 // Document returns the verified op document; the zero one for a benign op. Changes to
@@ -173,6 +176,8 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	switch {
 	case a == nil:
 		return p.refuse(Unsigned, "nothing was authenticated: a refusal of Authenticate must not be passed on")
+	case a.pinning:
+		return p.permitPin()
 	case a.recycling != nil:
 		return p.permitRecycling(site, a, facts)
 	case a.intent.Class.Benign():

@@ -11,7 +11,7 @@ import (
 // Only the request desk can order that: a guest without a request would be listed nowhere.
 func mayRecycle(in op.Intent, doc *signedop.Document) (Reason, string) {
 	if doc == nil {
-		return NotPermitted, fmt.Sprintf("intent.class: %s can't be submitted: use %s", in.Class, in.Class.OrderedBy())
+		return NotPermitted, cannotBeSubmitted(in.Class)
 	}
 	if err := in.Check(); err != nil {
 		return Malformed, "intent." + err.Error()
@@ -24,15 +24,16 @@ func mayRecycle(in op.Intent, doc *signedop.Document) (Reason, string) {
 	return "", ""
 }
 
+func cannotBeSubmitted(c op.Class) string {
+	return fmt.Sprintf("intent.class: %s can't be submitted: use %s", c, c.OrderedBy())
+}
+
 // permitRecycling runs the checks that need the policy and facts. People may keep a guest whatever the policy says.
 func (p *Policy) permitRecycling(site Site, a *Authenticated, facts op.Facts) Decision {
 	in, role := a.intent, a.recycling.Role
 	detail := "its request was withdrawn by " + quote(a.caller)
 	if in.Class == op.BackupProtect { // a guest keeps the terms of its entry, even if the policy has dropped them since
 		detail = "its guest is about to be destroyed; requested by " + quote(a.caller)
-	}
-	if in.Class == op.BackupPin || in.Class == op.BackupUnpin {
-		detail = "the recycle bin protects the earlier backups of its guests while they wait"
 	}
 	if in.Class == op.GuestSetAside {
 		if p == nil || p.roles[role] == nil {

@@ -15,8 +15,16 @@ type PinReader interface {
 	BackupPlaces(ctx context.Context) ([]BackupPlace, error)
 	// ListBackups lists a VMID's backups in a place, or all of them if the VMID is 0. A place that no longer exists has none.
 	ListBackups(ctx context.Context, at BackupPlace, vmid int) (BackupList, error)
-	// HasPinLine reports whether a backup's notes have the line of this installation's pin.
-	HasPinLine(ctx context.Context, backup op.Target) (bool, error)
+	// ReadPinNotes reads the notes of a backup.
+	ReadPinNotes(ctx context.Context, backup op.Target) (PinNotes, error)
+}
+
+// PinNotes is what a backup's notes mean for its pin.
+type PinNotes struct {
+	// HasLine means that they have the line of this installation's pin.
+	HasLine bool
+	// Unwritable says why the host will probably refuse to write them back; nil if nothing suggests that.
+	Unwritable error
 }
 
 // A BackupPlace is a storage on a node. If the storage is shared, any other node will do.
@@ -38,4 +46,6 @@ type ListedBackup struct {
 	Guest     op.Guest
 	Began     time.Time // by the clock of the node that made it
 	Protected bool
+	// Pinnable means that a job can prune it, and that the host can describe it.
+	Pinnable bool
 }

@@ -66,6 +66,9 @@ func (c Class) OrderedBy() string { return c.About().OrderedBy }
 // Recycles reports whether only the request desk orders such operations, for a guest in the recycle bin.
 func (c Class) Recycles() bool { return c.OrderedBy() != "" && c.Benign() }
 
+// ChangesPin reports whether the class sets or lifts the temporary protection of a backup.
+func (c Class) ChangesPin() bool { return c == BackupPin || c == BackupUnpin }
+
 // ActsOnGuest reports whether the class acts on a guest. The targets of other classes name no guest, because a
 // VMID would not identify what they destroy.
 func (c Class) ActsOnGuest() bool {

@@ -138,12 +138,9 @@ func (a *auditor) pinEvent(e *eventstore.Recorded) {
 	a.bin.pins = pins
 }
 
-// pinning returns what justifies an op that pins or unpins a backup; nil unless the record names its guest and storage.
-func (a *auditor) pinning(e *op.Started) *signedop.Document {
-	if e.SubmittedBy != bin.ByBin || !a.bin.pins.Of(e.Target.Owner()).Covers(e.Target.Storage()) {
-		return nil
-	}
-	return &signedop.Document{Class: op.GuestDestroy}
+// pinning reports whether the record justifies an op that pins or unpins a backup: it must name the backup's guest and storage.
+func (a *auditor) pinning(e *op.Started) bool {
+	return e.SubmittedBy == bin.ByBin && a.bin.pins.Covers(e.Target)
 }
 
 // setAside returns the record that a writ names; nil if there is none, or if the guest was kept since.
@@ -164,10 +161,6 @@ func (a *auditor) setAside(u *signedop.Unverified) *op.SetAside {
 // recycling returns the requested destroy that justifies an op which puts a guest into the recycle bin, keeps it, or protects its
 // backup; nil if there is none on record. The caller must have made the request, or kept the guest.
 func (a *auditor) recycling(e *op.Started) *signedop.Document {
-	if e.Class == op.BackupPin || e.Class == op.BackupUnpin {
-		return a.pinning(e)
-	}
-
 	// The guest's state can change between the decision and the claim, so the whole stay counts. See opOnGuest for the launch.
 	stay := op.Nonce(e.Intent.Params.SetAside)
 	if g := a.bin.guests[stay]; g != nil {

@@ -42,8 +42,12 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 	s.writ, s.allowed = w.prepared.writ, nil
 	sub := gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Parsed: s.writ, Caller: e.SubmittedBy, SetAside: w.setAside(s.writ)}
 	if e.Class.Recycles() {
-		sub.Recycling = w.recycling(e)
-		if sub.Recycling == nil && w.part {
+		if e.Class.ChangesPin() {
+			sub.Pinning = w.pinning(e)
+		} else {
+			sub.Recycling = w.recycling(e)
+		}
+		if sub.Recycling == nil && !sub.Pinning && w.part {
 			w.notRerun[notRerunRecycling]++
 			return
 		}

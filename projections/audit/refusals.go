@@ -3,9 +3,11 @@ package audit
 import (
 	"slices"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // gateEvent checks an event of an instance's stream of refusals.
@@ -69,11 +71,16 @@ func (w *opsAuditor) checkRefusal(ev *eventstore.Recorded, r *op.Refused) {
 		return
 	}
 
+	if reason == gate.NotPermitted && r.Intent.About().UsesCallersCredential { // the engine refuses that before the gate decides
+		w.counts.Refusals++
+		return
+	}
+
 	var policy *gate.Policy
 	if p := w.snapshot.serial(r.PolicySerial); p != nil {
 		policy = p.policy
 	}
-	auth, d := gate.Authenticate(r.At, policy, w.snapshot.site(r.Agent), gate.Submission{Intent: r.Intent, Caller: r.SubmittedBy})
+	auth, d := gate.Authenticate(r.At, policy, w.snapshot.site(r.Agent), refusedSubmission(r))
 	switch {
 	case auth != nil:
 		w.notRerun[notRerunFacts]++
@@ -82,4 +89,20 @@ func (w *opsAuditor) checkRefusal(ev *eventstore.Recorded, r *op.Refused) {
 	default:
 		w.find(DecisionDiffers, ev, "", "as on record: "+r.Reason, "decided again: "+string(d.Reason))
 	}
+}
+
+// refusedSubmission returns what the gate was given for a refusal without an envelope.
+//
+// The record doesn't show whether the recycle bin had ordered the op. But the gate only checks the form of such an op after it has
+// established that, and whichever request the op belongs to.
+func refusedSubmission(r *op.Refused) gate.Submission {
+	sub := gate.Submission{Intent: r.Intent, Caller: r.SubmittedBy}
+	switch class := r.Intent.Class; {
+	case gate.Reason(r.Reason) != gate.Malformed:
+	case class.ChangesPin():
+		sub.Pinning = r.SubmittedBy == bin.ByBin
+	case class.Recycles():
+		sub.Recycling = new(signedop.Document)
+	}
+	return sub
 }

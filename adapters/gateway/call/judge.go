@@ -27,6 +27,9 @@ func (m matched) judge(judge rule) Verdict {
 	if m.on("skiplock") {
 		return refuse("skiplock: writ never overrides a lock: leave it out. If the guest is locked, wait until its task ends")
 	}
+	if why := writesPinLine(m); why.Exists() {
+		return refuse("%s", why)
+	}
 	invalid := m.invalidDropped() // first, as rules may remove parameters
 	v := judge(m)
 	switch {

@@ -119,10 +119,10 @@ func (h *Launcher) unpin(ctx context.Context, t Attempt, as *api.Credential, que
 }
 
 // notePin records the protection of a pinned backup as the recycle bin's, like that of its guest, because people may approve deleting
-// the backup. If the notes can't be read, the protection counts as a person's.
+// the backup. If the notes or the ledger can't be read, the protection counts as a person's.
 func notePin(ctx context.Context, h *inventory.Cluster, backup op.Target, seen *op.Observed) {
 	if seen.Volume.Protected {
-		seen.Protection, _ = h.HasPinLine(ctx, backup)
+		seen.Protection = h.IsPinned(ctx, backup)
 		seen.Volume.Protected = !seen.Protection
 	}
 }

@@ -35,6 +35,8 @@ type Cluster struct {
 	MovedBetween func(ctx context.Context, vmid int, node, a, b string) (bool, error)
 	// FailedRemovals returns the attempts on record that may have removed snapshots of a VMID's volumes. It is nil without a ledger.
 	FailedRemovals func(ctx context.Context, vmid int) ([]removal.Failure, error)
+	// HasPinRecord reports whether the ledger has pins for a backup's VMID and storage. It is nil without a ledger.
+	HasPinRecord func(ctx context.Context, backup op.Target) (bool, error)
 
 	front *FrontChoice
 

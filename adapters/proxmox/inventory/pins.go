@@ -24,16 +24,38 @@ func (cl *Cluster) IsOwnPin(notes string) bool {
 	return found && (user == cl.ServiceUser || cl.Signer != nil)
 }
 
-// HasPinLine implements host.PinReader.
-func (cl *Cluster) HasPinLine(ctx context.Context, backup op.Target) (bool, error) {
-	notes, err := cl.BackupNotes(ctx, backup.Node, backup.Volume)
-	return cl.IsOwnPin(notes), err
+// ReadPinNotes implements host.PinReader.
+func (cl *Cluster) ReadPinNotes(ctx context.Context, backup op.Target) (host.PinNotes, error) {
+	text, err := cl.BackupNotes(ctx, backup.Node, backup.Volume)
+	notes := host.PinNotes{HasLine: cl.IsOwnPin(text)}
+
+	// The host passes notes to the backup server's client as an argument (pve-storage PBSPlugin.pm#update_volume_notes).
+	if op.OnBackupServer(backup.Volume) && strings.HasPrefix(text, "-") {
+		notes.Unwritable = errors.New("its notes begin with a hyphen, so Proxmox VE can't write them back: remove the hyphen")
+	}
+	return notes, err
+}
+
+// IsPinned reports whether a backup's protection is known to be a pin. That takes both the line and the ledger's record. A signer has no
+// ledger, and leaves that check to the service.
+func (cl *Cluster) IsPinned(ctx context.Context, backup op.Target) bool {
+	if cl.Signer == nil {
+		if cl.HasPinRecord == nil {
+			return false
+		}
+		if isRecorded, err := cl.HasPinRecord(ctx, backup); err != nil || !isRecorded {
+			return false
+		}
+	}
+
+	notes, _ := cl.ReadPinNotes(ctx, backup) // unreadable notes have no line
+	return notes.HasLine
 }
 
 // CountPins returns how many of some protected backups are pinned. One whose notes can't be read doesn't count.
 func (cl *Cluster) CountPins(ctx context.Context, node string, volids []string) (pins int) {
 	for _, volid := range volids {
-		if isPinned, _ := cl.HasPinLine(ctx, op.Target{Node: node, Volume: volid}); isPinned {
+		if notes, _ := cl.ReadPinNotes(ctx, op.Target{Node: node, Volume: volid}); notes.HasLine {
 			pins++
 		}
 	}
@@ -102,16 +124,18 @@ func (cl *Cluster) ListBackups(ctx context.Context, at host.BackupPlace, vmid in
 	return list, nil
 }
 
-// listedBackups returns the backups that a job can prune, the newest first. It only prunes those whose names show their guest.
+// listedBackups returns the backups whose names show their guest, the newest first.
 func listedBackups(rows []Volume, node string, vmid int) (backups []host.ListedBackup) {
 	for _, row := range rows {
 		owner := op.ParseVolumeID(row.VolID).BackupOwner
 		if owner == 0 || row.CTime == nil || (vmid != 0 && owner != vmid) {
 			continue
 		}
+
+		isEmpty := row.Size != nil && *row.Size == 0 // the host refuses to describe such a file
 		backups = append(backups, host.ListedBackup{
 			Target: op.Target{Node: node, Volume: row.VolID}, Guest: op.Guest{Type: op.GuestType(row.Subtype), VMID: owner},
-			Began: time.Unix(int64(*row.CTime), 0), Protected: bool(row.Protected),
+			Began: time.Unix(int64(*row.CTime), 0), Protected: bool(row.Protected), Pinnable: retention.IsPrunable(row.VolID) && !isEmpty,
 		})
 	}
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -166,7 +167,8 @@ func (c *Call) authenticate() {
 	}
 	c.raw = withUpload(raw, c.Request.Upload)
 
-	if !found {
+	namesBackupWithBlank := strings.Contains(c.Path, "/content/") && strings.Contains(c.Path, "backup/") && strings.Contains(c.Path, " ")
+	if !found || namesBackupWithBlank {
 		c.failPlainMessage(501, "Method '"+c.Request.Method+" "+c.Path+"' not implemented")
 		return
 	}

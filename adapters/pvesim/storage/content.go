@@ -95,6 +95,9 @@ func showVolume(c *call) {
 	case v == nil:
 		c.Fail("can't get size of '" + st.FilePath(volid) + "'")
 		return
+	case v.Size == 0 && v.Content == "backup":
+		c.Fail("volume '" + volid + "' has size zero")
+		return
 	}
 
 	m := map[string]any{"path": st.FilePath(volid), "size": v.Size, "used": allocated(v), "format": name.format}
@@ -136,6 +139,9 @@ func editVolume(c *call) {
 			return
 		case v == nil:
 			continue // the host writes a separate file and ignores a missing archive
+		case attr == "notes" && st.Type == "pbs" && strings.HasPrefix(c.Params[attr], "-"): // the client takes them for an option
+			c.Fail("proxmox-backup-client failed: Error: parameter verification failed")
+			return
 		case attr == "notes":
 			c.ReportAdmission()
 			st.setNotes(v, c.Params[attr])

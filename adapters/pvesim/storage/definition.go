@@ -123,6 +123,8 @@ var (
 	pbsName     = regexp.MustCompile(`^backup/([^\s_]+)/([^\s_]+)/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)$`)
 	anyOwner    = regexp.MustCompile(`(?:^|/)(?:vm|base|subvol|basevol)-(\d+)-`)
 	stampedName = regexp.MustCompile(`vzdump-(?:lxc|qemu|openvz)-\d+-(\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d)\.|/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)$`)
+
+	standardArchive = regexp.MustCompile(`/vzdump-[a-z]+-\d+-\d{4}(?:_\d\d){2}-\d\d(?:_\d\d){2}\.(?:tgz|(?:tar|vma)(?:\.[a-z0-9]+)?)$`)
 )
 
 // Parse parses the name of a volume, or returns an error text.

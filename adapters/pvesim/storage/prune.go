@@ -43,7 +43,9 @@ func outdated(volumes []*Volume, keep string) []*Volume {
 	if len(counts) == 0 || counts["keep-all"] > 0 {
 		return nil
 	}
-	backups := slices.DeleteFunc(slices.Clone(volumes), func(v *Volume) bool { return v.Content != "backup" || v.Protected })
+	backups := slices.DeleteFunc(slices.Clone(volumes), func(v *Volume) bool { 
+		return v.Content != "backup" || v.Protected || isRenamed(v)
+	})
 	slices.SortFunc(backups, func(a, b *Volume) int { return cmp.Compare(b.CTime, a.CTime) })
 	byGuest, stays := map[int][]*Volume{}, map[*Volume]bool{}
 	for _, v := range backups {
@@ -121,6 +123,8 @@ func previewPruning(c *call) {
 		if v.VMID == 0 {
 			row["type"], row["mark"] = "unknown", "renamed"
 			delete(row, "vmid")
+		} else if isRenamed(v) {
+			row["mark"] = "renamed"
 		}
 		if v.Protected {
 			row["mark"] = "protected"
@@ -155,4 +159,10 @@ func pruneBackups(c *call) {
 			}
 			return ""
 		}), cluster.EndStage())
+}
+
+// isRenamed reports whether a guest's archive lacks the standard name, without which it is never pruned.
+// (pve-storage: PVE::Storage, archive_info)
+func isRenamed(v *Volume) bool {
+	return strings.Contains(v.VolID, ":backup/vzdump-") && !standardArchive.MatchString(v.VolID)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -30,6 +31,7 @@ type pinQueue struct {
 	entries map[int]pinEntry
 	blocked retry // of all guests
 	search  retry // see searchPins
+	relist  relisting
 }
 
 // A pinEntry tells the keeper when to look at the backups of a VMID.
@@ -40,6 +42,9 @@ type pinEntry struct {
 	retry retry
 
 	pinnedAt, unpinnedAt time.Time // see bin.PinLook
+
+	unlisted []host.BackupPlace // whose listing failed in the last try
+	failedAt backupFailures     // only TendPins uses it
 }
 
 // A pinCue is the part of a guest's state that matters for its pins. If it changes, the guest's entry starts afresh.
@@ -101,6 +106,8 @@ func (k *Keeper) TendPins(ctx context.Context, epoch uint64) {
 	if !k.cfg.Bin || k.addRecordedPins(ctx, epoch) != nil {
 		return
 	}
+
+	k.relistIfDue(ctx)
 
 	mayAct := sync.OnceValue(func() bool { return k.mayChangePins(ctx) })
 	for _, vmid := range k.duePins() {
@@ -174,6 +181,10 @@ var errPinsBlocked = errors.New("no backup can be pinned now")
 func (k *Keeper) tendPinsOf(ctx context.Context, vmid int, mayAct func() bool) {
 	var entry pinEntry
 	k.pins.locked(func() { entry = k.pins.entries[vmid] })
+	entry.unlisted = nil
+	if entry.failedAt == nil {
+		entry.failedAt = make(backupFailures)
+	}
 
 	err := k.stepPins(ctx, vmid, &entry, mayAct)
 	if errors.Is(err, errPinsBlocked) {
@@ -215,6 +226,7 @@ func (k *Keeper) stepPins(ctx context.Context, vmid int, entry *pinEntry, mayAct
 		}
 
 		if err := p.carryOut(ctx, action); err != nil {
+			entry.unlisted = p.unlisted
 			return err
 		}
 
@@ -235,7 +247,7 @@ func (k *Keeper) gatherPins(ctx context.Context, vmid int, entry pinEntry) (*pin
 	}
 
 	p := &pinPass{
-		Keeper: k, vmid: vmid, pins: record.Of(vmid),
+		Keeper: k, vmid: vmid, pins: record.Of(vmid), failedAt: entry.failedAt,
 		look: bin.PinLook{NeedsRoom: entry.cue.destroyIsReady, PinnedAt: entry.pinnedAt, UnpinnedAt: entry.unpinnedAt},
 	}
 
@@ -292,8 +304,16 @@ func (k *Keeper) pinsEndText(ctx context.Context, g bin.Guest) string {
 		return ""
 	}
 	record, _ := k.pins.record.Read(ctx) // as above
-	if pins := record.Of(g.Order.Target.Owner()); pins.SetAside != g.Order.SetAside || len(pins.Places) == 0 {
+	pins := record.Of(g.Order.Target.Owner())
+	if pins.SetAside != g.Order.SetAside || len(pins.Places) == 0 {
 		return ""
+	}
+
+	if pins.State == bin.PinsPending { // every pin may have failed
+		pinned, err := g.PinnedUntil(ctx, k.cfg.Store, g.At.Add(hostTimeout))
+		if err == nil && len(pinned) == 0 {
+			return ""
+		}
 	}
 	return pinsEnd
 }

@@ -59,10 +59,10 @@ func (k *Keeper) searchPinsIn(ctx context.Context, record bin.PinRecord, place h
 			backups = append(backups, b.Target)
 		}
 	}
-	pinned, unread := k.withPinLine(ctx, backups)
+	notes, unread := k.readNotes(ctx, backups, make(backupFailures))
 
 	var vmids []int
-	for _, backup := range pinned {
+	for _, backup := range notes.withLine(backups) {
 		vmids = append(vmids, backup.Owner())
 	}
 	slices.Sort(vmids)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,16 +14,11 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
 
 // Each step reads the host, and changes what differs. So it can be repeated after any failure, and an op with an unknown outcome
 // needs no people.
-
-// maxPinFailures is how many backups may fail in one place before a step gives up there. One backup that is being verified must not
-// hold up the others, but a storage that is read-only must not cost an op for each of them.
-const maxPinFailures = 3
 
 // A pinPass carries out one step for the backups of a VMID.
 type pinPass struct {
@@ -32,6 +28,9 @@ type pinPass struct {
 	guest bin.Guest
 	pins  bin.Pins
 	look  bin.PinLook
+
+	failedAt backupFailures
+	unlisted []host.BackupPlace // whose listing has failed
 }
 
 func (p *pinPass) carryOut(ctx context.Context, action bin.PinAction) error {
@@ -39,9 +38,12 @@ func (p *pinPass) carryOut(ctx context.Context, action bin.PinAction) error {
 		return p.pinAll(ctx)
 	}
 
+	// A late pin has its protection. But if notes couldn't be read before, they get one more chance.
+	onlyProtected := action == bin.UnpinAgain && len(p.failedAt) == 0
+
 	var failure error
 	for _, place := range p.pins.Places {
-		failure = cmp.Or(failure, p.unpinIn(ctx, place, action == bin.UnpinAgain))
+		failure = cmp.Or(failure, p.unpinIn(ctx, place, onlyProtected))
 	}
 	if failure != nil || action == bin.UnpinAll {
 		return failure
@@ -82,31 +84,27 @@ func (p *pinPass) pinAll(ctx context.Context) error {
 
 // pinIn pins the earlier backups in one place, the newest first. It says which ones the storage's limit leaves at risk.
 func (p *pinPass) pinIn(ctx context.Context, place host.BackupPlace) (risk string, err error) {
-	list, err := p.listBackups(ctx, place, p.vmid)
+	list, err := p.listIn(ctx, place)
 	if err != nil {
 		return "", err
 	}
 	plan := p.guest.PlanPins(list)
 
-	if p.pins.AreSetFor(p.guest) {
-		// Every pin has succeeded. So if a backup has the line, people have removed its protection on purpose.
-		lined, err := p.withPinLine(ctx, plan.Exposed)
-		if err != nil {
-			return "", err
-		}
-		plan.Exposed = slices.DeleteFunc(plan.Exposed, func(b op.Target) bool { return slices.ContainsFunc(lined, b.Equal) })
+	notes, unread := p.readNotes(ctx, plan.Exposed, p.failedAt)
+	released, err := p.unprotectedByPeople(ctx, notes.withLine(plan.Exposed))
+	if err != nil {
+		return "", err
 	}
+	plan.Exposed = slices.DeleteFunc(plan.Exposed, func(b op.Target) bool { return slices.ContainsFunc(released, b.Equal) })
 
 	fitting := min(len(plan.Exposed), max(0, plan.Room))
-	if fitting > 0 {
-		err = p.pin(ctx, place, plan.Exposed[:fitting])
-	}
+	err = cmp.Or(p.pin(ctx, place, plan.Exposed[:fitting], notes), unread)
 
 	exposed := len(plan.Exposed) - fitting
 	if plan.Room < 0 && p.look.NeedsRoom {
-		var lifted int
-		lifted, err = p.makeRoom(ctx, plan)
+		lifted, failure := p.makeRoom(ctx, plan)
 		exposed += lifted
+		err = cmp.Or(err, failure)
 	}
 
 	if exposed > 0 {
@@ -117,8 +115,28 @@ func (p *pinPass) pinIn(ctx context.Context, place host.BackupPlace) (risk strin
 	return risk, err
 }
 
-// pin records the place, and then pins some backups there. After a crash in between, the lift merely finds nothing.
-func (p *pinPass) pin(ctx context.Context, place host.BackupPlace, backups []op.Target) error {
+// unprotectedByPeople returns those of some unprotected backups with a pin's line whose protection people have removed on purpose. The
+// others have the line from a pin that has failed half-way.
+func (p *pinPass) unprotectedByPeople(ctx context.Context, lined []op.Target) ([]op.Target, error) {
+	if len(lined) == 0 || p.pins.AreSetFor(p.guest) { // then every pin has succeeded
+		return lined, nil
+	}
+
+	pinned, err := p.guest.PinnedUntil(ctx, p.cfg.Store, p.cfg.Clock.Now())
+	return slices.DeleteFunc(lined, func(b op.Target) bool { return !slices.Contains(pinned, b.Volume) }), err
+}
+
+// pin records the place, and then pins those of some backups whose notes were read. After a crash in between, the lift merely finds
+// nothing.
+func (p *pinPass) pin(ctx context.Context, place host.BackupPlace, backups []op.Target, notes pinNotes) error {
+	backups = slices.DeleteFunc(slices.Clone(backups), func(b op.Target) bool {
+		_, isRead := notes[b.Volume]
+		return !isRead
+	})
+	if len(backups) == 0 {
+		return nil
+	}
+
 	stay := p.guest.Order.SetAside
 	isRecorded := p.pins.State == bin.PinsPending && p.pins.SetAside == stay && slices.Contains(p.pins.Places, place)
 	if !isRecorded {
@@ -127,40 +145,49 @@ func (p *pinPass) pin(ctx context.Context, place host.BackupPlace, backups []op.
 			return err
 		}
 	}
-	return p.runOnBackups(ctx, op.BackupPin, backups)
+	return p.runOnBackups(ctx, op.BackupPin, backups, notes)
 }
 
 // makeRoom lifts the oldest pins until protect_backup has its place again, which people have used. It returns how many it lifts.
 func (p *pinPass) makeRoom(ctx context.Context, plan bin.PinPlan) (int, error) {
-	pinned, err := p.withPinLine(ctx, plan.Protected)
+	notes, err := p.readNotes(ctx, plan.Protected, p.failedAt)
+	pinned := notes.withLine(plan.Protected)
 	if err != nil || len(pinned) < -plan.Room { // then the storage is full without them
 		return 0, err
 	}
-	return -plan.Room, p.runOnBackups(ctx, op.BackupUnpin, pinned[len(pinned)+plan.Room:])
+	return -plan.Room, p.runOnBackups(ctx, op.BackupUnpin, pinned[len(pinned)+plan.Room:], notes)
 }
 
 // unpinIn lifts the pins in one place. Unless onlyProtected is set, it also removes the lines that have lost their protection.
 func (p *pinPass) unpinIn(ctx context.Context, place host.BackupPlace, onlyProtected bool) error {
-	list, err := p.listBackups(ctx, place, p.vmid)
+	list, err := p.listIn(ctx, place)
 	if err != nil {
 		return err
 	}
 
-	var backups []op.Target
+	var protected, others []op.Target
 	for _, b := range list.Backups {
-		if b.Protected || !onlyProtected {
-			backups = append(backups, b.Target)
+		switch {
+		case b.Protected:
+			protected = append(protected, b.Target)
+		case !onlyProtected:
+			others = append(others, b.Target)
 		}
 	}
 
-	pinned, unread := p.withPinLine(ctx, backups)
-	return cmp.Or(p.runOnBackups(ctx, op.BackupUnpin, pinned), unread)
+	notes, unread := p.readNotes(ctx, protected, p.failedAt)
+	more, _ := p.readNotes(ctx, others, p.failedAt) // a line without a protection isn't worth retries, and some storages have no notes
+	maps.Copy(notes, more)
+
+	lined := notes.withLine(slices.Concat(protected, others))
+	return cmp.Or(p.runOnBackups(ctx, op.BackupUnpin, lined, notes), unread)
 }
 
 // runOnBackups runs an op on each of some backups, and returns the first failure. It stops if the guest enters or leaves the recycle bin.
-func (p *pinPass) runOnBackups(ctx context.Context, class op.Class, backups []op.Target) error {
+func (p *pinPass) runOnBackups(ctx context.Context, class op.Class, backups []op.Target, notes pinNotes) error {
 	var failures []error
-	for _, backup := range backups {
+	var postponed error
+	for _, backup := range p.failedAt.inOrder(backups) {
 		switch now, err := p.Load(ctx, p.guest.Stream); {
 		case err != nil:
 			return err
@@ -168,23 +195,32 @@ func (p *pinPass) runOnBackups(ctx context.Context, class op.Class, backups []op
 			return bin.ErrOutdated
 		}
 
-		if err := p.runOnBackup(ctx, op.Intent{Class: class, Target: backup}); err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w", backup.Volume, err))
+		unwritable := notes[backup.Volume].Unwritable
+		if unwritable != nil && p.cfg.Clock.Now().Sub(p.failedAt[backup.Volume]) < unwritableEvery {
+			postponed = fmt.Errorf("%s: %w", backup.Volume, unwritable)
+			continue
 		}
+
+		err := p.runOnBackup(ctx, op.Intent{Class: class, Target: backup})
+		if err == nil {
+			delete(p.failedAt, backup.Volume)
+			continue
+		}
+
+		p.failedAt[backup.Volume] = p.cfg.Clock.Now()
+		failures = append(failures, fmt.Errorf("%s: %w", backup.Volume, cmp.Or(unwritable, err)))
 		if len(failures) == maxPinFailures {
 			break
 		}
 	}
-	return cmp.Or(failures...)
+	return cmp.Or(append(failures, postponed)...)
 }
 
 func (p *pinPass) runOnBackup(ctx context.Context, in op.Intent) error {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 
-	// A pin can outlive the guest's request, so this only names the guest.
-	removal := &signedop.Document{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{VMID: p.vmid}}}
-	answer := p.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: bin.ByBin, Recycling: removal})
+	answer := p.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: bin.ByBin, Pinning: true})
 	if answer.Outcome == job.InFlight {
 		answer = p.cfg.Engine.Wait(ctx, answer.Nonce)
 	}
@@ -192,6 +228,15 @@ func (p *pinPass) runOnBackup(ctx context.Context, in op.Intent) error {
 		return errors.New(cmp.Or(answer.Detail, "its operation has not ended yet"))
 	}
 	return nil
+}
+
+// listIn lists the VMID's backups in a place, and notes a failure for relistIfDue.
+func (p *pinPass) listIn(ctx context.Context, place host.BackupPlace) (host.BackupList, error) {
+	list, err := p.listBackups(ctx, place, p.vmid)
+	if err != nil {
+		p.unlisted = append(p.unlisted, place)
+	}
+	return list, err
 }
 
 func (k *Keeper) listBackups(ctx context.Context, place host.BackupPlace, vmid int) (host.BackupList, error) {
@@ -202,26 +247,6 @@ func (k *Keeper) listBackups(ctx context.Context, place host.BackupPlace, vmid i
 		return list, fmt.Errorf("the backups on storage %s can't be listed: %w", place.Storage, err)
 	}
 	return list, nil
-}
-
-// withPinLine returns those of some backups that have a pin's line. After an error, others may have one too.
-func (k *Keeper) withPinLine(ctx context.Context, backups []op.Target) (lined []op.Target, _ error) {
-	var failures []error
-	for _, backup := range backups {
-		brief, cancel := context.WithTimeout(ctx, hostTimeout)
-		hasLine, err := k.cfg.Pins.HasPinLine(brief, backup)
-		cancel()
-
-		if err != nil {
-			failures = append(failures, err)
-		} else if hasLine {
-			lined = append(lined, backup)
-		}
-		if len(failures) == maxPinFailures {
-			break
-		}
-	}
-	return lined, cmp.Or(failures...)
 }
 
 func (k *Keeper) recordPins(ctx context.Context, e journal.Event) error {

@@ -162,9 +162,9 @@ func Aim(c op.Class, doc *signedop.Document, seen *op.Observed) {
 }
 
 // RecyclingFor returns the requested destroy that justifies an op of a class that only the request desk orders; nil for the
-// others.
+// others, and for pins.
 func RecyclingFor(in op.Intent) *signedop.Document {
-	if in.Class.OrderedBy() == "" {
+	if in.Class.OrderedBy() == "" || in.Class.ChangesPin() {
 		return nil
 	}
 	if in.Target.Guest == nil {

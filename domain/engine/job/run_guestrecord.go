@@ -22,6 +22,10 @@ func (j *Job) readGuestRecord(now time.Time) Command {
 	j.run.offSince = time.Time{}
 
 	switch doc, owner := j.document(), j.ownerOfTarget(); {
+	case j.MayWait && j.sub.Pinning:
+		return j.enter(phaseLookGuestRecord, ReadGuestRecord{
+			Document: signedop.Document{Target: j.sub.Intent.Target}, Owner: owner, Marking: true,
+		})
 	case j.MayWait && j.sub.Recycling != nil:
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{
 			Document: *j.sub.Recycling, Owner: j.sub.Recycling.Target.Owner(), Marking: true,
@@ -38,14 +42,15 @@ func (j *Job) readGuestRecord(now time.Time) Command {
 
 func (j *Job) onLookGuestRecord(now time.Time, in GuestRecordRead) Command {
 	intent := j.sub.Intent
+	isForBin := j.sub.Recycling != nil || j.sub.Pinning
 	switch {
 	case in.Err != nil:
 		return j.lookAgain(now, "writ can't confirm that the guest may go", in.Err)
-	case j.sub.Recycling != nil && !in.Wait.Wants(intent):
+	case isForBin && !in.Wait.Wants(intent):
 		// So no guest gets into the recycle bin after people have kept it.
 		return j.fail(now, op.KindPrecondition, op.EffectNone,
 			"set_aside: the guest's state is "+string(in.Wait.State)+" by now; nothing was sent", nil)
-	case j.sub.Recycling == nil:
+	case !isForBin:
 		j.run.guestRecord = in
 	}
 

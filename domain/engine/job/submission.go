@@ -26,6 +26,8 @@ type Submission struct {
 	Standing bool
 	// Recycling is the requested destroy for which the request desk puts a guest into the recycle bin, or keeps it.
 	Recycling *signedop.Document
+	// Pinning means that the recycle bin sets or lifts the temporary protection of a backup.
+	Pinning bool
 	// Caller is the client that repeats a host-call at the gateway.
 	Caller host.Caller
 	// Delegate, if set, sends the announced request of the attempt that this submission claims. Recovery never calls it.

@@ -68,7 +68,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 		Backups: s.Host, BulkGuests: s.Host.BulkGuests, Users: s.Host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 		Policy: s.policyInForce, OwnPorts: g.ownPorts, Self: self,
 		VMIDs:     g.vmids,
-		PeekGuest: g.PeekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk,
+		PeekGuest: g.PeekGuest, Detach: s.Desk.Detach, LeadsToDisk: s.Host.LeadsToDisk, HasPinRecord: s.Host.HasPinRecord,
 	})
 }
 

@@ -7,9 +7,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/fanout"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -27,6 +29,11 @@ func (p ledgerPart) start(ctx context.Context, w *workers) error {
 	s.Store, s.subscribed = store, &fanout.Store{Store: store}
 	s.Host.MovedBetween = func(ctx context.Context, vmid int, node, a, b string) (bool, error) {
 		return client.MovedBetween(ctx, store, clock.System{}, vmid, node, a, b)
+	}
+	pins := journal.New(store, clock.System{}, bin.PinJournal())
+	s.Host.HasPinRecord = func(ctx context.Context, backup op.Target) (bool, error) {
+		record, err := pins.Read(ctx) // after an error, this is the last state that was read
+		return record.Covers(backup), err
 	}
 
 	if store.Embedded != nil {

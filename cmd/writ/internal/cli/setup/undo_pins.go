@@ -68,11 +68,11 @@ func readPinsIn(ctx context.Context, reader host.PinReader, place host.BackupPla
 		if !b.Protected {
 			continue
 		}
-		isPinned, err := reader.HasPinLine(ctx, b.Target)
+		notes, err := reader.ReadPinNotes(ctx, b.Target)
 		if err != nil {
 			return volids, err
 		}
-		if isPinned {
+		if notes.HasLine {
 			volids = append(volids, b.Target.Volume)
 		}
 	}
