@@ -129,6 +129,13 @@ type Pins struct {
 	Risk     string
 }
 
+// A PinTrouble says why a VMID's pins are missing, or remain after its wait.
+type PinTrouble struct {
+	VMID   int
+	Remain bool
+	Why    string
+}
+
 // A PinRecord is the folded PinStream. Copies never change. The zero value is that of an empty stream.
 type PinRecord struct {
 	byVMID map[int]Pins

@@ -12,8 +12,8 @@ import (
 const MaxLookAge = 2 * time.Second
 
 // A Look holds the host's answers for a decision, so that each question is asked once. The next decision about the same order may
-// reuse those answers. An op's last look and its launch read the target again. The only exception is the op that marks a guest for
-// the recycle bin.
+// reuse those answers. An op's last look and its launch read the target again. The exceptions are the ops that mark a guest for
+// the recycle bin, and pin its backups.
 type Look struct {
 	// Began is no later than any of its reads.
 	Began time.Time

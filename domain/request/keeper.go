@@ -50,6 +50,9 @@ func (d *Desk) TendPins(ctx context.Context) {
 	}
 }
 
+// PinTroubles is keeper.Keeper.PinTroubles.
+func (d *Desk) PinTroubles(ctx context.Context) []bin.PinTrouble { return d.keeper.PinTroubles(ctx) }
+
 // Detach is keeper.Keeper.Detach.
 func (d *Desk) Detach(ctx context.Context, call keeper.Detach) (sent bool, _ error) {
 	epoch, err := d.leaderEpoch()

@@ -88,7 +88,9 @@ var standardName = regexp.MustCompile(
 	`:backup/vzdump-(?:qemu|lxc|openvz)-\d+-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\.(?:tgz|(?:tar|vma)(?:\.\w+)?)$`)
 
 // IsPrunable reports whether a job can prune a backup. The host leaves a file alone once people have renamed it.
-func IsPrunable(volid string) bool { return op.OnBackupServer(volid) || standardName.MatchString(volid) }
+func IsPrunable(volid string) bool {
+	return op.OnBackupServer(volid) || standardName.MatchString(volid)
+}
 
 // PrunedStorages returns the storages on which a job may prune a guest's backups, sorted.
 func (c Cluster) PrunedStorages(vmid int) []string {

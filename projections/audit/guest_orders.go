@@ -214,6 +214,8 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 		}
 		s.add(f, "destroyed", "", s.name()+" was destroyed"+span+notes)
 		s.end(f, FateDestroyed, words+". "+o.authority()+notes)
+	case class.ChangesPin():
+		s.countPin(class, f, true)
 	case class == op.GuestSetAside:
 		s.enterBin(f)
 	case class == op.GuestKeep && s.Fate == FateWaiting: // older versions have no stream for the wait
@@ -233,6 +235,11 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 func (t *storyBuilder) failed(o *guestOrder, f *GuestFact) {
 	s := o.guest
 	o.inFlight = nil
+	if class := o.first.Intent.Class; class.ChangesPin() {
+		s.countPin(class, f, f.Effect == op.EffectDone)
+		return
+	}
+
 	switch f.Effect {
 	case op.EffectDone:
 		o.succeeded(f)
@@ -300,7 +307,7 @@ func (s *GuestStory) followWait(f *GuestFact) {
 
 func (s *GuestStory) enterBin(f *GuestFact) {
 	if s.inBinSince.IsZero() {
-		s.inBinSince = f.At
+		s.inBinSince, s.pins = f.At, nil
 		s.add(&GuestFact{At: f.At, Position: f.Position}, "waiting", "", "It was put into the recycle bin")
 	}
 	if s.Fate != FateUnknown {

@@ -52,9 +52,10 @@ type GuestStory struct {
 	readAt              time.Time // when writ last read its identity from the host
 	mayBeRenamed        bool      // see storyBuilder.vanished
 	inBinSince          time.Time
-	keptByRestore       bool   // its newest keep is one that a restore has repeated
-	createdBy           string // the host's task
-	fateText            string // the headline, without the guest's name
+	pins                map[op.Class]*pinTally // of its newest stay in the recycle bin
+	keptByRestore       bool                   // its newest keep is one that a restore has repeated
+	createdBy           string                 // the host's task
+	fateText            string                 // the headline, without the guest's name
 	candidates          []Candidate
 	omitted             bool // it only stands for other guests: see [GuestRecord.Omit]
 }

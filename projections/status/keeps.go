@@ -17,12 +17,20 @@ func indexKeep(view *projections.Changes, r *row, at []byte) {
 	}
 }
 
-// omits reports whether a query with KeepsOnce leaves out a row, because it selects the other row of the same keep. An op that
-// hasn't succeeded has more to say, and always stays.
+// omits reports whether a query with KeepsOnce leaves out a row, because it selects the other row of the same keep, or because
+// the row only sets or lifts a pin. An op that hasn't succeeded has more to say, and always stays.
 func (q *Query) omits(ctx context.Context, view projections.ViewReader, r *row) (bool, error) {
-	if !q.KeepsOnce || r.Unmarks == "" || r.state() != Succeeded {
+	if !q.KeepsOnce || r.state() != Succeeded {
 		return false, nil
 	}
+	if r.Class.ChangesPin() {
+		isAskedFor := q.Class == r.Class || q.Search == string(r.Class) || q.ID != "" || q.OpID != ""
+		return !isAskedFor, nil
+	}
+	if r.Unmarks == "" {
+		return false, nil
+	}
+
 	at, found, err := view.Get(ctx, byKeep+r.Unmarks)
 	if err != nil || !found {
 		return false, err

@@ -58,7 +58,8 @@ type Query struct {
 	// PageEnds ends a page of decisions early, before the first one that is older. Optional.
 	PageEnds time.Time
 	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
-	// Outcomes doesn't count for that, so that a keep never has two outcomes.
+	// Outcomes doesn't count for that, so that a keep never has two outcomes. It also leaves out pins and their lifts, unless the query
+	// asks for their class or id.
 	KeepsOnce bool
 	// ByEffect sorts and selects an op by its Retried, if it has one. Paging can then miss an op that takes effect meanwhile.
 	ByEffect bool

@@ -83,7 +83,7 @@ func pinnedNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (string, 
 
 // liftProtection removes a pin's protection, and leaves its line.
 func liftProtection(ctx context.Context, h *Launcher, t Attempt, as *api.Credential) error {
-	if _, err := pinnedNotes(ctx, h.Cluster, t); err != nil {
+	if _, err := pinnedNotes(host.WithLook(ctx, t.recheck), h.Cluster, t); err != nil {
 		return host.Definite(err)
 	}
 	return h.unpin(ctx, t, as, url.Values{"protected": {"0"}})

@@ -73,8 +73,8 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 	d := x.driver.On(t.Target)
 	as := h.Token
 
-	// Marking a guest for the recycle bin may reuse earlier reads. A destroy from there needs new ones.
-	if t.Class == op.GuestSetAside {
+	// Marking a guest for the recycle bin may reuse earlier reads, and so may its pins. A destroy from there needs new ones.
+	if t.Class == op.GuestSetAside || t.Class.ChangesPin() {
 		t.recheck = cmp.Or(look, new(host.Look))
 	} else if inBin(t) {
 		t.recheck = new(host.Look)

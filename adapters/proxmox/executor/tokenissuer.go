@@ -115,7 +115,7 @@ func (p *tokenIssuer) checkNode(ctx context.Context) error {
 
 // listTokens lists the tokens that checkRegister needs.
 func (p *tokenIssuer) listTokens(ctx context.Context) ([]access.TokenInfo, error) {
-	if p.attempt.Class == op.GuestSetAside && p.number == 1 {
+	if c := p.attempt.Class; (c == op.GuestSetAside || c.ChangesPin()) && p.number == 1 {
 		// The nonce is new and random. Only a clone of this process can share it, and makeToken detects that clone's token.
 		return nil, nil
 	}

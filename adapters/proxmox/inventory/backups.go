@@ -204,13 +204,14 @@ func (cl *Cluster) BackupNotes(ctx context.Context, node, volid string) (string,
 	return notes, err
 }
 
-// BackupAttributes is BackupNotes, and also reports whether the backup is protected.
+// BackupAttributes is BackupNotes, and also reports whether the backup is protected. It always asks the host, even within a look,
+// because callers write back what they have read.
 func (cl *Cluster) BackupAttributes(ctx context.Context, node, volid string) (notes string, isProtected bool, _ error) {
 	var backup struct {
 		Notes     *string   `json:"notes"`
 		Protected *api.Flag `json:"protected"`
 	}
-	if err := cl.readBackup(ctx, node, volid, VolumePath(node, volid), Required, &backup); err != nil {
+	if err := cl.readBackupAgain(ctx, node, volid, &backup); err != nil {
 		return "", false, err
 	}
 
@@ -219,6 +220,33 @@ func (cl *Cluster) BackupAttributes(ctx context.Context, node, volid string) (no
 		return "", false, fmt.Errorf("the host can't read the notes of %s", volid)
 	}
 	return *backup.Notes, backup.Protected == nil || bool(*backup.Protected), nil
+}
+
+// readBackupAgain decodes the host's present description of a backup. Only the reads that prepare for that belong to the look.
+func (cl *Cluster) readBackupAgain(ctx context.Context, node, volid string, into any) error {
+	path := VolumePath(node, volid)
+	r, err := cl.lister(ctx)
+	if err != nil {
+		return err
+	}
+	if !op.OnBackupServer(volid) {
+		return r.read(api.ReadAgain(ctx), cl.At(node), path, into)
+	}
+
+	var reply api.Reply
+	storage, _, _ := strings.Cut(volid, ":")
+	err = cl.inTurn(ctx, backupRead{node, storage, path, Required}, func(ctx context.Context) (err error) {
+		reply, err = r.get(api.ReadAgain(ctx), cl.At(node), path)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	if err := reply.Decode(into); err != nil {
+		return fmt.Errorf("GET %s: %w", path, err)
+	}
+	return nil
 }
 
 // Shelf reads a guest's backups on a storage, with the retention that a backup on this node has by default. It lists no backups if

@@ -43,7 +43,7 @@ func outdated(volumes []*Volume, keep string) []*Volume {
 	if len(counts) == 0 || counts["keep-all"] > 0 {
 		return nil
 	}
-	backups := slices.DeleteFunc(slices.Clone(volumes), func(v *Volume) bool { 
+	backups := slices.DeleteFunc(slices.Clone(volumes), func(v *Volume) bool {
 		return v.Content != "backup" || v.Protected || isRenamed(v)
 	})
 	slices.SortFunc(backups, func(a, b *Volume) int { return cmp.Compare(b.CTime, a.CTime) })

@@ -50,6 +50,7 @@ type pinEntry struct {
 // A pinCue is the part of a guest's state that matters for its pins. If it changes, the guest's entry starts afresh.
 type pinCue struct {
 	order          op.Nonce // empty unless the guest is in the recycle bin
+	stay           op.Nonce
 	mayBePinned    bool
 	destroyIsReady bool // except for a backup that can be protected
 }
@@ -87,7 +88,7 @@ func (a *advance) cuePins() {
 		demand := g.Terms.AtLeast(a.terms.BackupDemand)
 		lacksBackup := demand.Backup != gate.BackupNone && a.LacksBackup(g)
 		cue = pinCue{
-			order: g.Request, mayBePinned: g.Removed() && g.State != bin.StateDestroying,
+			order: g.Request, stay: g.Order.SetAside, mayBePinned: g.Removed() && g.State != bin.StateDestroying,
 			destroyIsReady: g.State == bin.StateDue && demand.ProtectBackup && lacksBackup,
 		}
 	}

@@ -36,7 +36,7 @@ func (n pinNotes) withLine(backups []op.Target) []op.Target {
 
 // readNotes reads the notes of some backups. It returns the first failure if some are missing.
 func (k *Keeper) readNotes(ctx context.Context, backups []op.Target, failedAt backupFailures) (pinNotes, error) {
-	ctx = k.cfg.Host.ReadOnce(ctx) // the reads share the list of storages
+	ctx = k.cfg.Host.ReadOnce(ctx) // the reads share the list of storages, and writ's rights
 	all := make(pinNotes)
 	var failures []error
 	for _, backup := range failedAt.inOrder(backups) {

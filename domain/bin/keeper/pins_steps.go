@@ -31,6 +31,7 @@ type pinPass struct {
 
 	failedAt backupFailures
 	unlisted []host.BackupPlace // whose listing has failed
+	hostLook *host.Look         // the ops share it while it is recent
 }
 
 func (p *pinPass) carryOut(ctx context.Context, action bin.PinAction) error {
@@ -220,7 +221,8 @@ func (p *pinPass) runOnBackup(ctx context.Context, in op.Intent) error {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 
-	answer := p.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: bin.ByBin, Pinning: true})
+	p.hostLook = p.hostLook.OrNew(p.cfg.Clock.Now())
+	answer := p.cfg.Engine.RunSignedJob(host.HandOn(ctx, p.hostLook), job.Submission{Intent: in, SubmittedBy: bin.ByBin, Pinning: true})
 	if answer.Outcome == job.InFlight {
 		answer = p.cfg.Engine.Wait(ctx, answer.Nonce)
 	}

@@ -126,11 +126,11 @@ func isFrozen(s request.Status) bool {
 	return s.WaitsFor == request.NeedUnfreeze || s.AlsoWaitsFor == request.NeedUnfreeze
 }
 
-// pruneWarnings warns of backup jobs that prune a guest's backups. It only names them if the reader may see jobs.
+// pruneWarnings says what becomes of a guest's backups if a job prunes them. It only names jobs if the reader may see jobs.
 func pruneWarnings(plan op.Plan, reader Reader) []string {
 	warnings := plan.PruneWarnings()
 	if len(warnings) > 0 && !reader.SeesJobs {
-		return []string{"a backup job may prune its backups while it waits"}
+		return []string{"writ protects its earlier backups from backup jobs while it waits, and writ bin says if it can't"}
 	}
 	return warnings
 }

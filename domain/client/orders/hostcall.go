@@ -113,6 +113,10 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 		switch g, err := d.loadGuest(ctx, vmid); {
 		case err != nil:
 			return err
+		case g.InBin() && c.Topic == class.Unprotection && in.Target.Volume != "":
+			// The host's page has only one button for the protection, so this may be a person who wants to keep it.
+			return refused("%s is in the recycle bin, so its backups stay protected. To keep a temporary protection for good, "+
+				"delete writ's line from the backup's notes. To remove a protection, keep the guest first (writ keep %d)", g.Name(), vmid)
 		case g.InBin():
 			return refused("%s is in the recycle bin: keep it first (writ keep %d)", g.Name(), vmid)
 		}

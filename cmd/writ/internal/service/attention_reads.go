@@ -158,7 +158,8 @@ func (l look) bin(ctx context.Context) ([]attention.Entry, error) {
 		list = l.service.Desk.UpdateAndListBin
 	}
 	guests, unreadable, err := list(ctx, request.Caller{Name: "status", ReadsAll: true})
-	return append(attention.OfBin(guests, unreadable, l.now), l.unprotected(ctx, guests)...), err
+	pins := attention.OfPins(l.service.Desk.PinTroubles(ctx))
+	return slices.Concat(attention.OfBin(guests, unreadable, l.now), l.unprotected(ctx, guests), pins), err
 }
 
 func (l look) policy(ctx context.Context) ([]attention.Entry, error) {

@@ -42,7 +42,9 @@ func newChangesLsCmd(a *app) *cobra.Command {
 		Long: `Lists operations, all other changes that passed the gateway for
 Proxmox VE, the attempts that it refused, and what was destroyed outside
 writ, the newest first. Filters are combined with "and". Without --json, it also
-lists approvals, standing orders, freezes and changes of the policy.
+lists approvals, standing orders, freezes and changes of the policy. It then
+leaves out the temporary protections of backups that writ has set or lifted,
+unless you give --class backup-pin or --class backup-unpin.
 
 --person finds an operation by its requester, by the tool, agent or login that
 called for it, and by those who submitted, approved, withdrew or settled it.
@@ -166,7 +168,7 @@ func (a *app) listChanges(ctx context.Context, c *apiclient.Client, query url.Va
 
 var outcomes = []string{"running", "started", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
 
-// activityForPeople is like activity, but includes people's decisions, and lists each keep once.
+// activityForPeople is like activity, but includes people's decisions, lists each keep once, and leaves out pins.
 func activityForPeople(ctx context.Context, c *apiclient.Client, query url.Values) (ops.Activity, error) {
 	more := url.Values{"decisions": {"true"}, "keeps_once": {"true"}}
 	maps.Copy(more, query)
