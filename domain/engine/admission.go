@@ -123,6 +123,9 @@ func (e *Engine) holdTarget(l *liveJob, lock *targetlock.Lock) {
 }
 
 func lockModeOf(in op.Intent) targetlock.Mode {
+	if isHarmless(in) {
+		return targetlock.Harmless
+	}
 	if overrule := in.Params.OverruleShutdown; in.Class == op.GuestStop && overrule != nil && *overrule {
 		return targetlock.Overruling
 	}

@@ -269,14 +269,15 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 		return err
 	}
 
-	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), targetlock.InOrder)
+	mode := targetlock.InOrder
+	if isHarmless(in) {
+		mode = targetlock.Harmless
+	}
+	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), mode)
 	if lock == nil {
 		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}
 	defer e.targets.Unlock(lock)
-	if isHarmless(in) {
-		e.targets.MarkHarmless(lock)
-	}
 
 	if why := e.recovery.whyFenced(in); why.Exists() {
 		return why.Err()

@@ -57,3 +57,56 @@ func TestPrunedStoragesAreThoseOfJobsThatMayPrune(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovingALineLeavesNoOtherOne(t *testing.T) {
+	line := retention.PinLine(105, "writ@pve")
+	if got := retention.WithoutPin("legal hold\n" + line[:20] + line + line[20:]); got != "legal hold" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestEditMayKeepALineButAddNone(t *testing.T) {
+	own, foreign := retention.PinLine(105, "writ@pve"), retention.PinLine(105, "other@pve")
+	for _, c := range []struct {
+		before, after string
+		adds          bool
+	}{
+		{before: "", after: "web"},
+		{before: own, after: "web\r\n" + own + "\nchecked"},
+		{before: own, after: ""},
+		{before: "web", after: "web " + own, adds: true},
+		{before: foreign, after: own, adds: true},
+		{before: foreign, after: foreign + "\n" + own, adds: true},
+	} {
+		if got := retention.AddsPin(c.before, c.after); got != c.adds {
+			t.Errorf("from %q to %q: got %t", c.before, c.after, got)
+		}
+	}
+}
+
+func TestTemplatesThatCanYieldALine(t *testing.T) {
+	line := retention.PinLine(105, "writ@pve")
+	for template, want := range map[string]bool{
+		"": false, "{{guestname}}": false, "{{cluster}} {{node}} {{vmid}} {{guestname}} goes to the recycle bin": false,
+		line: true, `{{guestname}}\n` + line + `\nmore`: true, strings.ReplaceAll(line, "e", "{{guestname}}"): true,
+	} {
+		if got := retention.MayWritePin(template); got != want {
+			t.Errorf("%q: got %t", template, got)
+		}
+	}
+}
+
+func TestJobsOnlyPruneStandardNames(t *testing.T) {
+	for volid, want := range map[string]bool{
+		"local:backup/vzdump-qemu-105-2027_01_04-02_00_00.vma.zst":     true,
+		"local:backup/vzdump-lxc-105-2027_01_04-02_00_00.tar":          true,
+		"pbs:backup/ct/105/2027-01-04T02:00:00Z":                       true,
+		"local:backup/vzdump-qemu-105-before-upgrade.vma.zst":          false,
+		"local:backup/vzdump-qemu-105-2027_01_04-02_00_00-old.vma.zst": false,
+		"local:backup/vzdump-qemu-105-2027_01_04-02_00_00.old.vma":     false,
+	} {
+		if got := retention.IsPrunable(volid); got != want {
+			t.Errorf("%s: got %t", volid, got)
+		}
+	}
+}

@@ -278,6 +278,7 @@ func (w *world) look() {
 		w.predictedAt = time.Now()
 	}
 	w.judgeWaits()
+	w.judgeBackups()
 	w.pollTasks()
 	w.judgeHalt()
 	w.judgeAllIsWell()

@@ -46,7 +46,7 @@ const everyday = "everyday"
 var kinds = []kind{
 	{"wait", everyday, (*world).wait},
 	{"remove", everyday, (*world).remove},
-	{"keep", "keeps backups rollbacks numbers", (*world).keep},
+	{"keep", "keeps backups rollbacks numbers pins", (*world).keep},
 	{"start", "keeps", (*world).clickStart},
 	{"change", "keeps", (*world).changeGuest},
 	{"request", "requests policy disks numbers", (*world).request},
@@ -103,6 +103,11 @@ var kinds = []kind{
 	{"backup-lock", "rules", (*world).backUpOnItsDay},
 	{"rotate-while-off", "rules", (*world).rotateWhileOff},
 	{"election", "rules", (*world).noDuringElection},
+	{"add-job", "", (*world).addJob},
+	{"run-job", "pins", (*world).runJob},
+	{"protect-backup", "pins", (*world).protectBackup},
+	{"edit-notes", "pins", (*world).editNotes},
+	{"vault-fails", "pins", (*world).vaultFails},
 	{"repair", everyday, (*world).repair},
 	{"no-bin", "", (*world).dropBin},
 	{"refuse", "", (*world).refuse},
@@ -119,6 +124,7 @@ var motifs = map[string]string{
 	"snaps":     "sign-snaps sign-snaps snap-guest prune",
 	"numbers":   "back-up remove keep reuse restore remove-kept",
 	"rollbacks": "snapshot sign tidy roll-back remove",
+	"pins":      "remove protect-backup edit-notes run-job keep wait",
 	"backups":   "remove remove host-fails restore repair wait",
 }
 
@@ -159,6 +165,10 @@ func randomHistory(seed uint64) history {
 	}
 	if seed%3 == 0 {
 		topics = append(topics, "rules")
+	}
+	if seed%4 == 2 {
+		topics = append(topics, "pins")
+		add("add-job")
 	}
 	var urn []string
 	for _, k := range kinds {

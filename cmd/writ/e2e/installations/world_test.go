@@ -53,6 +53,8 @@ type world struct {
 	knowledge
 	troubles
 
+	backups backupKnowledge
+
 	instances []*instance
 	at        *instance // where people and tools go: the leader, if there is one
 	backup    string    // the newest file of writ backup

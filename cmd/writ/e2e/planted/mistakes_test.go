@@ -486,4 +486,22 @@ var mistakes = []mistake{
 		in:   "bin.laterDay", change: skipped("UnfrozenAt"),
 		test: "TestLawsHoldInKnownHistories/unfreeze_gives_notice",
 	},
+	{
+		is:   "pins count as set after a failure",
+		cost: "a job prunes a waiting guest's earlier backups, and people weren't warned",
+		in:   "keeper.pinAll", change: alwaysFalse("failure"),
+		test: "TestLawsHoldInKnownHistories/earlier_backups_outlast_the_job",
+	},
+	{
+		is:   "gateway passes a copied line of a pin",
+		cost: "writ lifts a person's protection without approval",
+		in:   "gateway.keepPinLine", change: alwaysFalse("AddsPin"),
+		test: "TestLawsHoldInKnownHistories/copied_line_lifts_no_protection",
+	},
+	{
+		is:   "lift gives up on a storage that is off",
+		cost: "pins stay for good, and fill the storage",
+		in:   "keeper.unpinIn", change: alwaysFalse("err"),
+		test: "TestLawsHoldInKnownHistories/no_pin_outlasts_the_wait",
+	},
 }

@@ -52,6 +52,7 @@ const (
 	InOrder    Mode = iota
 	Recovering      // no op overtakes it
 	Overruling      // a stop that ends a shutdown
+	Harmless        // like InOrder, and AtRisk ignores it even while it waits
 )
 
 func (t *Lock) grant() {
@@ -104,7 +105,7 @@ func (l *Table) LockInGroup(ctx context.Context, key string, mode Mode, group st
 // Unlock, so that no other op gets the target before it is blocked.
 func (l *Table) LockBlocked(ctx context.Context, key string, mode Mode, queued func()) (lock *Lock, locked bool) {
 	l.mu.Lock()
-	lock = &Lock{key: key, granted: make(chan struct{}), mode: mode}
+	lock = &Lock{key: key, granted: make(chan struct{}), mode: mode, harmless: mode == Harmless}
 	if len(l.queues[key]) == 0 {
 		lock.grant()
 	}
