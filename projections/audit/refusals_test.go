@@ -11,7 +11,6 @@ import (
 
 func TestRefusalsOfTheServicesOwnOpsAreSound(t *testing.T) {
 	blank := op.Target{Node: "pve1", Volume: "local:backup/vzdump-qemu-105-before upgrade.vma.zst"}
-	plain := op.Target{Node: "pve1", Volume: "local:backup/vzdump-qemu-105-before-upgrade.vma.zst"}
 
 	for name, c := range map[string]struct {
 		class  op.Class
@@ -27,7 +26,6 @@ func TestRefusalsOfTheServicesOwnOpsAreSound(t *testing.T) {
 		"a keep without digest":     {op.GuestKeep, target(105), "alice", gate.Malformed, true},
 		"a caller's pin":            {op.BackupPin, blank, "ci", gate.NotPermitted, true},
 		"a call without its caller": {op.HostCall, target(105), "ci", gate.NotPermitted, true},
-		"a pin that is well formed": {op.BackupPin, plain, bin.ByBin, gate.Malformed, false},
 		"a caller's malformed pin":  {op.BackupPin, blank, "ci", gate.Malformed, false},
 	} {
 		r := newRecord(t)

@@ -169,6 +169,7 @@ func randomHistory(seed uint64) history {
 	if seed%4 == 2 {
 		topics = append(topics, "pins")
 		add("add-job")
+		mostly("protect-backup", "vault-fails", "remove", "repair", "remove", "edit-notes", "run-job", "protect-backup", "edit-notes")
 	}
 	var urn []string
 	for _, k := range kinds {
