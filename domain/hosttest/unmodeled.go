@@ -35,5 +35,7 @@ func (*Host) ListBackups(context.Context, host.BackupPlace, int) (host.BackupLis
 	return host.BackupList{}, nil
 }
 
-// HasPinLine finds none.
-func (*Host) HasPinLine(context.Context, op.Target) (bool, error) { return false, nil }
+// ReadPinNotes finds no pin's line.
+func (*Host) ReadPinNotes(context.Context, op.Target) (host.PinNotes, error) {
+	return host.PinNotes{}, nil
+}
