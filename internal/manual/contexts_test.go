@@ -16,19 +16,37 @@ var (
 	keysForm  = regexp.MustCompile("(?m)^\\| `(.*?)` \\|")
 )
 
+// callFacts are the values that only describe one call, and end with it.
+var callFacts = []string{
+	// The API's listeners and its authentication note the connection, whether it is the local socket, and the caller.
+	"route.connKey", "route.socketKey", "route.callerKey",
+	// The gateway tells its relay the call's node, the client's address behind a proxy, and the state of the relayed call.
+	"gateway.nodeKey", "gateway.forwardedKey", "gateway.exchangeKey",
+	// The host's client tells its transport the state of one request.
+	"api.callKey",
+	// The engine's trace names the op's step for the spans of requests to the host.
+	"tracing.stageKey",
+	// journal.Alarm passes an alarm's text to the service's log handler.
+	"journal.alarmKey",
+	// The library notes the target that a program's executor holds, and refuses a nested op on it.
+	"inprocess.heldTarget",
+	// The two simulators keep the state of a connection or call.
+	"pvesim.connCount", "esdbservertest.callKey",
+}
+
 func TestEveryValueInAContextIsListed(t *testing.T) {
 	t.Chdir(docs)
 	_, tables, _ := strings.Cut(readText(t, "architecture.md"), "## Values in contexts\n")
 	tables, _, _ = strings.Cut(tables, "\n#")
 
-	var listed []string
+	listed := slices.Clone(callFacts)
 	for _, row := range keysForm.FindAllStringSubmatch(tables, -1) {
 		listed = append(listed, strings.Split(row[1], "`, `")...)
 	}
 	slices.Sort(listed)
 
 	if used := contextKeys(t); !slices.Equal(used, listed) {
-		t.Errorf("the code has the keys\n%v\nbut architecture.md lists\n%v\nPass a switch as an argument, and list any other value", used, listed)
+		t.Errorf("the code has the keys\n%v\nbut architecture.md and callFacts list\n%v\nPass a switch as an argument, and list any other value", used, listed)
 	}
 }
 

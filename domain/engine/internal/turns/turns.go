@@ -1,5 +1,12 @@
 // Package turns decides which ops may be on their way to the host. The host makes one token at a time, so a batch has to queue. It
 // queues here, before its ops are announced, because a cancellation can't stop an announced op.
+//
+// A turn begins after the op has read the other guests, and ends when its call leaves. After a wait, the op reads again whatever has gone
+// out of date. An op loses its turn if a read of the host takes over 6 seconds, but never once it may be announced.
+//
+// A person's stop or shutdown comes first. Otherwise the oldest op does, from the lane that has the fewest turns, so the ops of a keep
+// don't wait for the end of a batch. Because of [Patience], a new destroy waits for those that have waited long, even if their storage
+// is slow.
 package turns
 
 import (
