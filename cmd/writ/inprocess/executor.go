@@ -52,6 +52,8 @@ type Call struct {
 //
 // If writ's last look at the target is more than six seconds old, Send first repeats the checks. If one fails, Send returns an error,
 // and the attempt fails without an effect. Send neither renews the attempt's token nor extends the deadline.
+// The repeated checks aren't recorded. So after a crash, people must settle a volume's deletion that began over ten seconds after the
+// first check, because another volume may have had the name by then.
 //
 // Send sends only the announced call, once, and only while the executor is running. You may wrap its error with %w.
 func Send(ctx context.Context, call Call) (upid string, err error) {

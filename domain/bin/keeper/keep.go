@@ -16,6 +16,9 @@ import (
 
 // Keep keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now. With
 // RecordOnly, it leaves the marks to Reconcile.
+//
+// A keep waits for an op that is marking its guest, or checking it before the destroy, although that destroy is canceled at once. If it
+// waits for over ten seconds, the caller repeats it, and people may get two notices.
 func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, no op.No) (bin.Guest, error) {
 	for {
 		e := &bin.Kept{By: no.By, Cause: bin.KeptByPerson, Reason: no.Reason}

@@ -45,12 +45,12 @@ var excuses = map[excuse]struct{ page, heading, limit string }{
 	voidedByRestore: {"incidents", "The machine is lost", "a restore voids all orders, and strands the guests that wait"},
 	changedGuest:    {"requests", "States", "a guest that changes while it waits is stranded or kept"},
 	failedDestroy:   {"requests", "States", "a guest whose destroy fails is stranded"},
-	demandedBackup:  {"limitations", "The recycle bin, and other guests that wait", "a demand for a backup can delay a destroy"},
+	demandedBackup:  {"robustness", "How late a destroy can be", "a demand for a backup can delay a destroy"},
 	diskInUse:       {"requests", "States", "a guest stays while another one uses its disk"},
 	reusedVMID:      {"gateway", "Which guest a tool means", "a tool's destroy needs people if the number may have had another guest"},
 	acceptedUnread:  {"limitations", "Changes just before an operation", "people can approve a destroy although a node is off"},
 	troubledCluster: {"robustness", "Laws", "the recycle bin only empties while writ and the cluster are running"},
-	unknownObstacle: {"limitations", "The recycle bin, and other guests that wait", "a prediction relies on the leader's last check"},
+	unknownObstacle: {"http", "The status of an order", "a prediction relies on the leader's last check"},
 }
 
 // The delays that the judge tolerates. All are under "Laws" in docs/robustness.md.

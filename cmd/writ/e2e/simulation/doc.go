@@ -81,8 +81,9 @@
 //
 // # What the checks excuse
 //
-// A check only excuses what the manual states. Name that statement here, or beside the excuse. If a seed shows a fault of the
-// product, keep the fault as a named test: one more read gives the seed another history.
+// A check only excuses a limit that the manual states, or that is written out beside the check. A limit that can lose data or hide a
+// loss belongs in the manual. If a seed shows a fault of the product, keep the fault as a named test: one more read gives the seed
+// another history.
 //
 // docs/limitations.md, "Lost replies and old copies":
 //

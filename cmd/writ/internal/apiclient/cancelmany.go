@@ -28,6 +28,8 @@ func (c *Client) RecordingOnly() *Client {
 
 // CallEach calls a function for each item, in their order, and waits for all. The calls overlap, because one guest may be busy with an
 // op that waits for the host. If ctx ends, the remaining calls follow at once, so that each can report its failure.
+//
+// Some cancellations need the host, such as a repeated keep. If all overlapping calls wait for a slow host, they delay the next ones.
 func CallEach[T any](ctx context.Context, items []T, call func(item T)) {
 	var calls errgroup.Group
 	calls.SetLimit(maxOpenCalls)

@@ -174,6 +174,7 @@ func (a *app) awaitKept(ctx context.Context, c *apiclient.Client, guests []*keep
 
 // repeatKeep waits for the guest's marks if the caller may not read its request. If that fails, the first keep still holds, unless the
 // guest is gone.
+// People get a second notice for the repeat.
 func (t *keepTarget) repeatKeep(ctx context.Context, c *apiclient.Client, reason string) {
 	again, err := c.Once().API().Keep(ctx, string(t.Type), t.VMID, reason)
 	p, refused := errors.AsType[*route.Problem](err)
