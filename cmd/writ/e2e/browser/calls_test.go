@@ -25,16 +25,17 @@ var hostDelay = flag.Duration("host-delay", 0, "delay the host's first answers t
 const countCalls = `{
 	const real = fetch
 	self.openCalls = 0
+	const count = step => document.documentElement.toggleAttribute('data-calling', (self.openCalls += step) > 0) // wakes person.until
 	self.fetch = async (path, options) => {
 		if (String(path).startsWith('/v1/changes')) return real(path, options)
 
-		self.openCalls++
+		count(1)
 		try {
 			const answer = await real(path, options)
 			const text = await answer.clone().text()
 			return Object.assign(answer, {text: async () => text})
 		} finally {
-			setTimeout(() => self.openCalls--)
+			setTimeout(() => count(-1))
 		}
 	}
 }`

@@ -104,7 +104,7 @@ func TestAnswersNameOnlyGuestsAndJobsThatCallerMaySee(t *testing.T) {
 			{owner, answer("PUT", config911, "delete=unused0"), "qemu/100", "in use elsewhere"},
 			{ofStorages, answer("DELETE", "/storage/local", ""), "web-3", "ask an administrator"},
 			{ofStorages, answer("PUT", config911, "scsi1=local-lvm:vm-105-disk-0"), "web-3", "waits to be destroyed"},
-			{ofWeb, func(p page) string { return strings.Join(p.log(removed), "\n") }, "nightly", "a backup job may prune"},
+			{ofWeb, func(p page) string { return strings.Join(p.log(removed), "\n") }, "nightly", "from backup jobs"},
 		} {
 			if got := c.read(c.limited); strings.Contains(got, c.secret) || !strings.Contains(got, c.says) {
 				t.Errorf("a limited user reads %q, want %q without %q", got, c.says, c.secret)

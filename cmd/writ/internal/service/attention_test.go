@@ -171,7 +171,6 @@ func TestRouteAndMetricShowWhatNeedsAttention(t *testing.T) {
 		s, err := startTest(t, c)
 		sitetest.NoError(t, err)
 		defer sitetest.Stop(t, s)
-		<-s.Ready()
 		policy, err := os.ReadFile(c.Policy.Path)
 		sitetest.NoError(t, err)
 		wantEntries(t, entriesOf(t, s, attention.Policy))
@@ -206,7 +205,6 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 		s, err := startTest(t, c)
 		sitetest.NoError(t, err)
 		defer sitetest.Stop(t, s)
-		<-s.Ready()
 		next := func(want string) {
 			t.Helper()
 			select {
@@ -250,7 +248,6 @@ func TestNewReleaseOfHostSuggestsRehearsal(t *testing.T) {
 		s, err := startTest(t, c)
 		sitetest.NoError(t, err)
 		defer sitetest.Stop(t, s)
-		<-s.Ready()
 		wantEntries(t, entriesOf(t, s, attention.Rehearsal))
 		sitetest.NoError(t, sim.Upgrade("9.3"))
 		wantEntries(t, entriesOf(t, s, attention.Rehearsal), "Proxmox VE is now at 9.3")

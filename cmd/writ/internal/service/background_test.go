@@ -202,7 +202,6 @@ func TestRefusedNoticeNeedsAttentionAfterRestart(t *testing.T) {
 		c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
 		s, err := startTest(t, c)
 		sitetest.NoError(t, err)
-		<-s.Ready()
 		wantEntries(t, entriesOf(t, s, attention.Notices))
 		policy, err := os.ReadFile(c.Policy.Path)
 		sitetest.NoError(t, err)
@@ -243,7 +242,7 @@ func TestStartBeforeTheHostSendsNoAlarm(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		c, _, sim := sitetest.OneSignerSimulated(t, pvesim.Options{})
 		sitetest.NoError(t, sim.Node("pve1", pvesim.NodeControl{Up: new(false)}))
-		s, err := startTest(t, c)
+		s, err := startUnready(t, c)
 		sitetest.NoError(t, err)
 		defer sitetest.Stop(t, s)
 		for s.Engine.Suspended() == nil && t.Context().Err() == nil {
