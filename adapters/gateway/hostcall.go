@@ -68,7 +68,12 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	}
 	a := lent.end()
 
-	_, waits := errors.AsType[*orders.WaitsError](err)
+	waiting, waits := errors.AsType[*orders.WaitsError](err)
+	if waits {
+		n = waiting.Order
+	}
+	nameOrder(w, n)
+
 	_, no := errors.AsType[*orders.RefusedError](err)
 	switch {
 	case a.FromAPI && a.Status == http.StatusOK:

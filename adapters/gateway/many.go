@@ -131,6 +131,11 @@ func (g *Gateway) answerMany(
 	failed := outcomes.failed()
 	unread := outcomes.unread()
 
+	// A bad reason has stopped every new order, so the other guests must not be shut down alone.
+	if i := slices.IndexFunc(failed, func(o guestOutcome) bool { return isBadReason(o.err) }); i >= 0 {
+		ReplyError(w, c.Format, http.StatusBadRequest, failed[i].err.Error(), nil)
+		return
+	}
 	if len(failed) == len(outcomes) {
 		refuseGuestList(w, c, failed.reasons())
 		return

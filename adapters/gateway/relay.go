@@ -135,6 +135,7 @@ func (p *Relay) rewrite(r *httputil.ProxyRequest) {
 	out.URL.RawQuery = strings.ReplaceAll(r.In.URL.RawQuery, "#", "%23")
 	// The host ignores this header and waits for the body. Our server answers it.
 	out.Header.Del("Expect")
+	out.Header.Del(reasonHeader)
 	if exchangeOf(r.In).read != nil {
 		limitEncodings(out.Header)
 	}

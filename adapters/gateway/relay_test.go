@@ -252,6 +252,10 @@ func TestRequestsAreForwardedUnchanged(t *testing.T) {
 			"GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: PVEAuthCookie=PVE:x\r\n",
 		},
 		{"GET / HTTP/1.1\r\nHost: gateway:8006\r\nCookie: writ-3f9c2ab4=secret\r\n", "GET / HTTP/1.1\r\nHost: gateway:8006\r\n"},
+		{
+			"GET /api2/json/version HTTP/1.1\r\nHost: gateway:8006\r\nWrit-Reason: INV-17\r\n",
+			"GET /api2/json/version HTTP/1.1\r\nHost: gateway:8006\r\n",
+		},
 		// The host would ignore everything after a #.
 		{
 			"DELETE /api2/json/nodes/pve1/qemu/911#/firewall/rules/0 HTTP/1.1\r\nHost: gateway:8006\r\n",

@@ -29,4 +29,5 @@ func TestBackupsLeaveOutGuestThatCannotBeRead(t *testing.T) {
 
 	wantStatus(t, s.do(get("/v1/backups?vmid=106"+strings.Repeat(",106", 24))), 200)
 	wantStatus(t, s.do(get("/v1/backups?vmid=106"+strings.Repeat(",106", 25))), 422)
+	wantStatus(t, s.do(get("/v1/backups?vmid=106,0")), 422)
 }

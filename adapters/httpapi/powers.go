@@ -135,6 +135,10 @@ func (a *API) listPowers(ctx context.Context, in *powersInput) (*powersOutput, e
 		list.Notes = append(list.Notes, "Standing orders don't cover guests that people have kept, unless they list them. "+
 			"Guests that are already in the recycle bin have their own day: see writ bin ls.")
 	}
+	if slices.ContainsFunc(gate.PowerClasses(), policy.MayPass) {
+		list.Notes = append(list.Notes, "A tool still needs approval to stop or reboot a guest that people have kept, "+
+			"unless one of its standing orders lists that guest.")
+	}
 	list.Notes = append(list.Notes, "Except for the rotation of snapshots, writ refuses operations on its own guests and on the storages of its ledger. "+
 		"Rights on the host itself aren't listed here: see writ doctor --bypass.")
 	return &powersOutput{Body: list}, nil

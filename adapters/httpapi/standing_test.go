@@ -50,6 +50,10 @@ func (*fakeStanding) StoppedByKeep(context.Context, int) ([]signedop.StandingOrd
 	return nil, nil
 }
 
+func (*fakeStanding) RemoverOf(context.Context, int) (standing.Remover, error) {
+	return standing.Remover{}, nil
+}
+
 func (d *fakeStanding) Void(_ context.Context, by string, order op.Nonce, reason string) (standing.Shown, error) {
 	return d.called("void", by, order.Short(), reason)
 }

@@ -230,6 +230,8 @@ type planner struct {
 	seen op.Observed
 	plan *op.Plan
 
+	showsNotes bool // of backups
+
 	unsettled error // why it is unknown who else uses the guest's volumes
 
 	rows   []inventory.Storage // cached

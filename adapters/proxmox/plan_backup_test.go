@@ -258,3 +258,32 @@ func TestPlanReadsFewArchives(t *testing.T) {
 		t.Errorf("archives read before a launch: got %d, want none", n)
 	}
 }
+
+func TestBackupsAreListedWithoutTheirGuest(t *testing.T) {
+	const noted = "local:backup/vzdump-qemu-107-2020_01_01-00_00_00.vma.zst"
+	r := proxmoxtest.NewClassRig(t, true)
+	r.Guest(pvesim.QEMU)
+	archive := backupOf(r)
+	r.Add(r.Sim.AddVolume(pvesim.Volume{VolID: noted, Node: "pve1", VMID: 107, Size: 1, Content: "backup", CTime: 1577836800, Notes: "old shop"}))
+	r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Shared: true, Offline: true, Content: []string{"backup"}})
+
+	for _, item := range r.Plan(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)).Remains {
+		if item.HostNotes != "" {
+			t.Errorf("the plan of a destroy has the notes of %s", item.Name)
+		}
+	}
+
+	r.Sim.DestroyGuest(107)
+	p, err := r.Host.PlanBackups(t.Context(), 107)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	wantBackup(t, p, archive, op.PlanBackup, `of virtual machine "web"`)
+	if !slices.ContainsFunc(p.Remains, func(i op.PlanItem) bool { return i.Name == noted && i.HostNotes == "old shop" && i.Time == 1577836800 }) {
+		t.Errorf("got %+v, want the older backup with its date and notes", p.Remains)
+	}
+	if len(p.Unknown) != 1 || !strings.Contains(p.Unknown[0].What, "storage nas") {
+		t.Errorf("got %+v, want the storage that is off", p.Unknown)
+	}
+}

@@ -7,7 +7,11 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// PlanBackups returns a guest's backups as the plan of its destroy would list them, and nothing else. So it reads no other guest.
+// maxHostNotes limits the notes of each backup in a list.
+const maxHostNotes = 500
+
+// PlanBackups returns the backups under a VMID, as the plan of its guest's destroy would list them, and nothing else. So it reads no other
+// guest. If no guest has the VMID, each backup's note names the guest inside.
 func (h *Host) PlanBackups(ctx context.Context, vmid int) (op.Plan, error) {
 	target, found, err := h.FindGuest(ctx, vmid)
 	var seen op.Observed
@@ -18,12 +22,12 @@ func (h *Host) PlanBackups(ctx context.Context, vmid int) (op.Plan, error) {
 		return op.Plan{}, fmt.Errorf("read guest %d: %w", vmid, err)
 	}
 	if !seen.Found {
-		return op.Plan{}, fmt.Errorf("no guest %d is listed", vmid)
+		seen = op.Observed{} // there is no guest to compare the backups with
 	}
 
 	in := op.Intent{Class: op.GuestDestroy, Target: target}
 	p := op.Plan{Class: in.Class, Target: target}
-	x := &planner{host: h.Cluster, in: in, seen: seen, plan: &p}
+	x := &planner{host: h.Cluster, in: in, seen: seen, plan: &p, showsNotes: true}
 	x.backups(ctx, vmid, "")
 	x.describeBackups(ctx)
 	p.Sort()

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 func (x *planner) loseVolume() {
@@ -219,6 +220,9 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		i := contentItem(b.Volume)
 		if !b.Shared {
 			addNote(&i, "on node "+b.Node)
+		}
+		if x.showsNotes {
+			i.HostNotes = text.Clip(b.Notes, maxHostNotes)
 		}
 		listed := &backup{PlanItem: i, node: b.Node}
 		if b.NameOnly != "" {

@@ -23,6 +23,7 @@ func TestAdminInterface(t *testing.T) {
 		{"POST", "/guests", `{"vmid":201}`, clash},
 		{"POST", "/guests", `{"wmid":202}`, bad},
 		{"POST", "/guests", `{"vmid":202}`, made},
+		{"POST", "/guests", `{"vmid":203,"pool":"none"}`, missing},
 		{"DELETE", "/guests/202", "", done},
 		{"DELETE", "/guests/202", "", missing},
 		{"POST", "/guests/201", `{"running":true,"config":{"lock":"backup"},"ha":"started"}`, done},

@@ -137,6 +137,12 @@ func (s *Sim) adminUnlock(r *http.Request) (found bool) {
 }
 
 func (s *Sim) adminAddGuest(_ *http.Request, in Guest) (any, error) {
+	hasPool := false
+	s.clock.Do(func() { hasPool = s.cluster.Users.Pools[in.Pool] != nil })
+	if in.Pool != "" && !hasPool {
+		return nil, notFound("pool: no pool %q: create it with POST /api2/json/pools", in.Pool)
+	}
+
 	g, err := s.AddGuest(in)
 	return g, conflict(err)
 }

@@ -3,30 +3,143 @@ package pvesim
 import (
 	"cmp"
 	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// poolMethods returns the two spellings of the call that changes a pool (pve-manager: PVE::API2::Pool#update_pool).
+// poolMethods returns the calls that create, change and delete a pool (pve-manager: PVE::API2::Pool). The last two take its name in
+// the path or as a parameter.
 func (s *Sim) poolMethods() []cluster.Method {
-	inPath := cluster.Method{
-		Protected: true, Handle: s.with(changePool),
-		Perm: func(g *cluster.Grant) string {
-			id, named := g.Vars["poolid"]
-			if !named {
-				id = g.Raw["poolid"].Text
-			}
-			return g.All("/pool/"+id, "Pool.Allocate")
-		},
-		Params: map[string]cluster.Param{
-			"comment": cluster.StringParam, "vms": cluster.StringListParam, "storage": cluster.StringListParam,
-			"allow-move": cluster.BooleanParam, "delete": cluster.BooleanParam,
-		},
+	method := func(handle func(*call), params map[string]cluster.Param) cluster.Method {
+		return cluster.Method{Protected: true, Perm: mayAllocatePool, Handle: s.with(handle), Params: params}
 	}
-	inForm := inPath
-	inForm.Params = maps.Clone(inPath.Params)
-	inForm.Params["poolid"] = cluster.Required(cluster.StringParam)
-	return []cluster.Method{cluster.Put("/pools", inForm), cluster.Put("/pools/{poolid}", inPath)}
+	named := func(m cluster.Method) cluster.Method {
+		m.Params = maps.Clone(m.Params)
+		m.Params["poolid"] = cluster.Required(cluster.Param{Kind: "string", Check: checkPoolName})
+		return m
+	}
+
+	create := method(createPool, map[string]cluster.Param{"comment": cluster.StringParam})
+	remove := method(deletePool, map[string]cluster.Param{})
+	change := method(changePool, map[string]cluster.Param{
+		"comment": cluster.StringParam, "vms": cluster.StringListParam, "storage": cluster.StringListParam,
+		"allow-move": cluster.BooleanParam, "delete": cluster.BooleanParam,
+	})
+	return []cluster.Method{
+		cluster.Post("/pools", named(create)),
+		cluster.Put("/pools", named(change)), cluster.Put("/pools/{poolid}", change),
+		cluster.Del("/pools", named(remove)), cluster.Del("/pools/{poolid}", remove),
+	}
+}
+
+func mayAllocatePool(g *cluster.Grant) string {
+	id, inPath := g.Vars["poolid"]
+	if !inPath {
+		id = g.Raw["poolid"].Text
+	}
+	return g.All("/pool/"+id, "Pool.Allocate")
+}
+
+var poolNameForm = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)*$`)
+
+// checkPoolName returns an error text for an invalid name, or "" (pve-access-control: PVE::AccessControl#verify_poolname).
+func checkPoolName(id string) string {
+	switch {
+	case strings.Count(id, "/") > 2:
+		return "invalid format - pool name '" + id + "' nested too deeply (max levels = 3)\n"
+	case !poolNameForm.MatchString(id):
+		return "invalid format - pool name '" + id + "' contains invalid characters\n"
+	}
+	return ""
+}
+
+// writePools makes a change under the lock of user.cfg, unless whyNot returns an objection.
+func (c *call) writePools(failure string, whyNot func() string, change func()) {
+	refusal := ""
+	c.s.cluster.WriteUsers(c.Node, func() {
+		if refusal = whyNot(); refusal == "" {
+			change()
+		}
+	}, func(lockErr string) {
+		if text := refusal + lockErr; text != "" {
+			c.Fail(failure + ": " + text)
+			return
+		}
+		c.OK(nil)
+	})
+}
+
+func createPool(c *call) {
+	c.writePools("create pool failed", c.whyNoNewPool, func() {
+		users := c.s.cluster.Users
+		users.Pools[c.Params["poolid"]] = &cluster.Pool{Comment: c.Params["comment"], Storages: map[string]bool{}, VMs: map[int]bool{}}
+		users.Changed()
+	})
+}
+
+func (c *call) whyNoNewPool() string {
+	pools, id := c.s.cluster.Users.Pools, c.Params["poolid"]
+	parent, leaf := path.Split(id)
+	parent = strings.TrimSuffix(parent, "/")
+
+	switch {
+	case pools[id] != nil:
+		return "pool '" + id + "' already exists"
+	case parent != "" && pools[parent] == nil:
+		return "parent '" + parent + "' of pool '" + id + "' does not exist"
+	case !unicode.IsLetter(rune(leaf[0])):
+		return "pool name must start with a letter"
+	}
+	return ""
+}
+
+func deletePool(c *call) {
+	c.writePools("delete pool failed", c.whyPoolIsNeeded, func() {
+		users, id := c.s.cluster.Users, c.Params["poolid"]
+		for vmid := range users.Pools[id].VMs {
+			users.SetPool(vmid, "")
+		}
+
+		delete(users.Pools, id)
+		users.RemovePath("/pool/" + id)
+		users.Changed()
+	})
+}
+
+// whyPoolIsNeeded returns the first objection to a pool's deletion, or "". Members that no longer exist don't count.
+func (c *call) whyPoolIsNeeded() string {
+	pools, id := c.s.cluster.Users.Pools, c.Params["poolid"]
+	if pools[id] == nil {
+		return "pool '" + id + "' does not exist"
+	}
+
+	var members []string
+	for _, other := range slices.Sorted(maps.Keys(pools)) {
+		if strings.HasPrefix(other, id+"/") {
+			members = append(members, "pool '"+other+"'")
+		}
+	}
+	for _, vmid := range slices.Sorted(maps.Keys(pools[id].VMs)) {
+		if c.s.guests.Guests[vmid] != nil {
+			members = append(members, "VM "+strconv.Itoa(vmid))
+		}
+	}
+	for _, storage := range slices.Sorted(maps.Keys(pools[id].Storages)) {
+		if c.s.storages.Stores[storage] != nil {
+			members = append(members, "storage '"+storage+"'")
+		}
+	}
+
+	if len(members) > 0 {
+		return "pool '" + id + "' is not empty (contains " + members[0] + ")"
+	}
+	return ""
 }
 
 func changePool(c *call) {
@@ -36,18 +149,7 @@ func changePool(c *call) {
 			return
 		}
 	}
-	refusal := ""
-	c.s.cluster.WriteUsers(c.Node, func() {
-		if refusal = c.whyPoolStays(); refusal == "" {
-			c.editPool()
-		}
-	}, func(lockErr string) {
-		if text := refusal + lockErr; text != "" {
-			c.Fail("update pools failed: " + text)
-			return
-		}
-		c.OK(nil)
-	})
+	c.writePools("update pools failed", c.whyPoolStays, c.editPool)
 }
 
 // whyPoolStays returns the first objection to a change of a pool, or "". The host then changes nothing.

@@ -84,6 +84,8 @@ type Ordered struct {
 	Guest *Guest `json:"guest,omitempty"`
 	// Needless means that nothing had to be done, for example because the guest to stop was not running. No op follows.
 	Needless bool `json:"needless,omitzero"`
+	// Reason is the client's own claim of why it wants this. It is on record so that neither a restart nor a repeat changes it.
+	Reason string `json:"reason,omitzero"`
 }
 
 // Refused says that something destructive was rejected, and for how long the same answer won't be recorded again.

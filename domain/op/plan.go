@@ -78,6 +78,8 @@ type PlanItem struct {
 	// Verification is "ok" or "failed" if a Proxmox Backup Server has verified the backup. Only a failure is
 	// recorded, in the note.
 	Verification string `json:"-"`
+	// HostNotes are a backup's notes on the host, in a list of backups. They may hold personal data, so they are never recorded.
+	HostNotes string `json:"-"`
 }
 
 // A PlanGap is information that could not be read.

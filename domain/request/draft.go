@@ -251,7 +251,7 @@ func (dr *drafter) document() signedop.Document {
 	return signedop.Document{
 		Version: signedop.Version, Nonce: dr.nonce, Audience: dr.desk.cfg.Identity.Site.Audience(),
 		Class: dr.intent.Class, Target: dr.intent.Target, Params: dr.intent.Params, Expect: expect,
-		Role: dr.terms.Role, RequestedBy: dr.by.Requester(), Reason: dr.spec.Reason,
+		Role: dr.terms.Role, RequestedBy: dr.by.Requester(), Reason: signedop.WithCallerReason(dr.spec.Reason, dr.spec.CallerReason),
 		NotBefore: from, ExpiresAt: from.Add(dr.validFor()),
 		SetAside: dr.wait.setAside, AtOnce: dr.wait.atOnce,
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Limits of a request.
@@ -168,12 +169,13 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	}
 
 	if spec.Cover != nil { // last, because a use stays counted
-		if err := d.cover(ctx, p, spec.Cover, &r); err != nil {
+		whyNot, err := d.cover(ctx, p, spec.Cover, &r)
+		if err != nil {
 			return nil, false, err
 		}
-		if r.doc.StandingOrder == "" { // people will sign it, so they need the whole plan
+		if whyNot != "" { // people will sign it, so they need the whole plan
 			spec.Cover = nil
-			spec.Reason = r.doc.Reason
+			spec.Reason = text.Shorten(signedop.TidyReason(spec.Reason+". "+whyNot), signedop.MaxReasonBytes)
 			return d.buildRequest(ctx, epoch, n, by, spec)
 		}
 		if payload, err = encodeDocument(r.doc); err != nil {

@@ -110,6 +110,9 @@ type Spec struct {
 	ShutDown bool          // request the guest's shutdown, too, and wait for it
 	Strict   bool          // the guest's configuration must not change either
 
+	// CallerReason is what a caller of the gateway claims. It follows Reason, and everything that the desk adds to that.
+	CallerReason string
+
 	// SetAside is the stay in the recycle bin that the caller means to end. Empty: the guest needn't be there.
 	SetAside op.Nonce
 

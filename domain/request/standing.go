@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/text"
 )
 
 // A removal under a standing order with undo is a request like any other, whose approval is its counted use. It takes no
@@ -46,8 +45,8 @@ func (h History) isStanding() bool { return h.Order.StandingOrder != "" }
 // lacksApproval reports whether neither a person nor a standing order has approved the request.
 func (h History) lacksApproval() bool { return len(h.Approvals) == 0 && !h.isStanding() }
 
-// cover turns a draft into a removal under a standing order, or adds to its reason why people are asked.
-func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftRequest) error {
+// cover turns a draft into a removal under a standing order, or returns why people are asked.
+func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftRequest) (whyNot string, _ error) {
 	var c Coverage
 	switch g := r.wait.guest; {
 	case r.doc.SetAside == "":
@@ -58,17 +57,16 @@ func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftR
 		var err error
 		keep := bin.Covering(g.Keeps, bin.IdentityOf(r.seen))
 		if c, err = cover(ctx, Removal{Document: r.doc, Seen: r.seen, Facts: r.facts, Policy: p, Keep: keep}); err != nil {
-			return unavailable("%v", err)
+			return "", unavailable("%v", err)
 		}
 	}
 	if c.WhyNot != "" {
-		r.doc.Reason = text.Shorten(signedop.TidyReason(r.doc.Reason+". "+c.WhyNot), signedop.MaxReasonBytes)
-		return nil
+		return c.WhyNot, nil
 	}
 	r.doc = c.Document
 	r.wait.drafted.Terms = keeper.TermsOf(p, c.Document, r.facts, c.Undo) // its role can demand another backup than the draft's
 	r.wait.drafted.UndoSeconds = int64(c.Undo / time.Second)
-	return nil
+	return "", nil
 }
 
 // standingRecord reads the standing order of a request.

@@ -180,6 +180,7 @@ func (in *Streams) subject() Status {
 	s := Status{Nonce: in.Op.Nonce}
 	if c := in.Call; c != nil && in.Request.State == "" && in.Op.Started == nil {
 		s.Class, s.Target, s.RequestedBy, s.OrderedAt = c.Intent.Class, c.Intent.Target, c.Client, c.At
+		s.Reason = signedop.WithCallerReason("", c.Reason)
 		if c.Guest != nil {
 			s.Name = c.Guest.Name
 		}
@@ -187,7 +188,7 @@ func (in *Streams) subject() Status {
 
 	if h := in.Request; h.State != "" {
 		s.Class, s.Target, s.Name = h.Order.Class, h.Order.Target, h.Order.Expect.Name
-		s.RequestedBy, s.OrderedAt = h.Made.RequestedBy, h.Made.At
+		s.RequestedBy, s.OrderedAt, s.Reason = h.Made.RequestedBy, h.Made.At, h.Order.Reason
 		s.Role, s.StandingOrder, s.ApprovedBy = h.Order.Role, h.Order.StandingOrder, slices.Clone(in.Standing.SignedBy)
 		for i, a := range h.Approvals {
 			if in.signaturesAtEnd == nil || in.signaturesAtEnd[i].Fault == "" {
@@ -217,7 +218,7 @@ func (in *Streams) subject() Status {
 		}
 		if in.Writ != nil {
 			doc := in.Writ.UnverifiedDocument()
-			s.RequestedBy, s.Name = doc.RequestedBy, doc.Expect.Name
+			s.RequestedBy, s.Name, s.Reason = doc.RequestedBy, doc.Expect.Name, doc.Reason
 		}
 	} else if e.PayloadSHA256 != in.Request.Made.DocumentSHA256 {
 		s.Name = ""

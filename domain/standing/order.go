@@ -200,6 +200,7 @@ func (d *Desk) document(w candidate, order signedop.StandingOrder) (signedop.Doc
 	if w.Address != "" {
 		doc.Reason += ", from " + w.Address
 	}
+	doc.Reason = signedop.WithCallerReason(doc.Reason, w.Reason)
 	if order.ExpiresAt.Before(doc.ExpiresAt) {
 		doc.ExpiresAt = order.ExpiresAt
 	}

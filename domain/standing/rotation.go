@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -30,26 +29,10 @@ func (d *Desk) RotationsOf(ctx context.Context, client string) (rotations []sign
 	return rotations, err
 }
 
-// StoppedByKeep returns the orders for rotating snapshots that would cover a guest if people hadn't kept it. It doesn't ask the
-// host, so it includes orders that select guests by pools, names or tags.
-func (d *Desk) StoppedByKeep(ctx context.Context, vmid int) (stopped []signedop.StandingOrder, _ error) {
-	policy, err := d.policy(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s, err := d.Situation(ctx, policy)
-	s.Orders = slices.DeleteFunc(s.Orders, func(o gate.RecordedOrder) bool { return !o.Terms.IsRotation() })
-	if err != nil || len(s.Orders) == 0 {
-		return nil, err
-	}
-	powers := gate.PowersOf(s).OfOrders().OnGuest(s.Site, vmid, op.Facts{}).Statements(s.Now)
-	for _, o := range s.Orders {
-		covers := slices.ContainsFunc(powers, func(p gate.Statement) bool { return p.StandingOrder == o.Terms.Nonce })
-		if covers && !slices.ContainsFunc(d.stillLifted(ctx, o.Terms), func(g signedop.GuestIdentity) bool { return g.VMID == vmid }) {
-			stopped = append(stopped, o.Terms)
-		}
-	}
-	return stopped, nil
+// StoppedByKeep returns the orders for rotating snapshots that would cover a guest if people hadn't kept it.
+func (d *Desk) StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error) {
+	orders, err := d.ordersOnGuest(ctx, vmid, signedop.StandingOrder.IsRotation)
+	return slices.DeleteFunc(orders, func(o signedop.StandingOrder) bool { return d.liftsKeepOf(ctx, o, vmid) }), err
 }
 
 // KeepWarning is [RotationWarning] for one kept guest. It returns "" after an error, because the tool's next request says the same.

@@ -41,6 +41,8 @@ type ClientOp struct {
 	Intent op.Intent
 	// Address is where the call came from; empty if unknown.
 	Address string
+	// Reason is the client's own claim of why it wants the op. Optional.
+	Reason string
 	// Seen is the guest that the client means, as it was read for this call. Order reads the target
 	// again, and rejects another guest.
 	Seen op.Observed

@@ -305,14 +305,14 @@ func TestReportNeverInventsTheAbsenceOfBackups(t *testing.T) {
 	}
 	gap := []op.PlanGap{{What: "backups on storage nfs", Why: "offline"}}
 	for _, tt := range []struct {
-		plan *op.Plan
-		want string
+		plan       *op.Plan
+		want, page string
 	}{
-		{nil, "backups not recorded"},
-		{&op.Plan{}, "the plan listed no backup"},
-		{&op.Plan{Unknown: gap}, "backups not recorded"},
-		{&op.Plan{Remains: backups}, "pbs:new, pbs:old"},
-		{&op.Plan{Remains: backups, Unknown: gap}, "pbs:new, pbs:old (the plan's list may be incomplete)"},
+		{nil, "backups not recorded", "The record doesn't show which backups exist"},
+		{&op.Plan{}, "the plan listed no backup", "writ saw no backup. Later ones aren't on record"},
+		{&op.Plan{Unknown: gap}, "backups not recorded", "The record doesn't show which backups exist"},
+		{&op.Plan{Remains: backups}, "pbs:new, pbs:old", "writ saw pbs:new, pbs:old. Later ones aren't on record"},
+		{&op.Plan{Remains: backups, Unknown: gap}, "pbs:new, pbs:old (the plan's list may be incomplete)", "pbs:old, but it may have missed others"},
 	} {
 		r := newRecord(t)
 		r.policy("100-199")
@@ -330,7 +330,7 @@ func TestReportNeverInventsTheAbsenceOfBackups(t *testing.T) {
 		}
 		f.done()
 		h := handIn(t, r.memory, period.Scope{})
-		if h.says(t, tt.want); h.column("backups") != tt.want || (h.column("via") == "AI agent bot") != (tt.plan != nil) {
+		if h.says(t, "The destroy left the guest's backups in place", tt.page); h.column("backups") != tt.want || (h.column("via") == "AI agent bot") != (tt.plan != nil) {
 			t.Errorf("got %v, want backups %q", h.rows, tt.want)
 		}
 	}

@@ -47,7 +47,7 @@ func (f Ledger) Follow(ctx context.Context, after eventstore.Cursor) iter.Seq2[n
 // Limits of texts in an event. Many collectors cut messages at 8 KiB.
 const (
 	MaxMessage = 2000
-	maxReason  = 1000
+	maxReason  = signedop.MaxReasonBytes
 )
 
 // EventOf returns an event of the ledger for collectors, or nil if it isn't for them.

@@ -7,18 +7,19 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/op"
 )
 
-// GuestBackups has the backups of one guest.
+// GuestBackups has the backups under one VMID.
 type GuestBackups struct {
 	VMID    int        `json:"vmid"`
-	Backups []PlanItem `json:"backups" nullable:"false" doc:"The backups with its VMID, as in the plan of its destroy."`
+	Backups []PlanItem `json:"backups" nullable:"false" doc:"The backups with its VMID, as in the plan of its destroy. An earlier guest may have had the VMID, so check their dates and notes."`
 	Unknown []PlanGap  `json:"unknown" nullable:"false" doc:"What couldn't be read, and may have more backups."`
 }
 
 // A BackupList has the backups of several guests.
 type BackupList struct {
-	Guests []GuestBackups `json:"guests" nullable:"false" doc:"A guest is left out if it doesn't exist, or couldn't be read in time."`
+	Guests []GuestBackups `json:"guests" nullable:"false" doc:"A VMID is listed even if no guest has it. It is left out if its guest couldn't be read in time, so its backups are unknown."`
 }
 
 type (
@@ -49,6 +50,12 @@ func (a *api) listBackups(ctx context.Context, in *backupsInput) (*backupsOutput
 	if len(in.VMIDs) > maxBackupGuests {
 		return nil, route.InvalidField("query.vmid",
 			fmt.Errorf("%d VMIDs, but a call takes at most %d: split the list", len(in.VMIDs), maxBackupGuests))
+	}
+
+	for _, vmid := range in.VMIDs {
+		if vmid < op.MinVMID || vmid > op.MaxVMID {
+			return nil, route.InvalidField("query.vmid", fmt.Errorf("%d is no VMID: use a number from %d to %d", vmid, op.MinVMID, op.MaxVMID))
+		}
 	}
 
 	ctx, end, busy := a.beginPlan(ctx)

@@ -168,6 +168,8 @@ type PlanItem struct {
 	Users        []string  `json:"users,omitempty" nullable:"false" doc:"Other objects that refer to this one."`
 	Verification string    `json:"verification,omitempty" enum:"ok,failed,unknown" doc:"For backups: the result of the last verification by Proxmox Backup Server, or unknown. The result can change, so requests only record a failure; get the plan for the backup's deletion instead."`
 
+	HostNotes string `json:"notes,omitempty" doc:"Only in a list of backups: the beginning of the backup's notes on the host, which anyone with rights on the backup can write."`
+
 	NotRestored *NotRestored `json:"not_restored,omitempty" doc:"For volumes: the backup that is restored lacks it."`
 }
 
@@ -201,7 +203,7 @@ func PlanOf(p op.Plan) Plan {
 func planItems(items []op.PlanItem) []PlanItem {
 	views := make([]PlanItem, 0, len(items))
 	for _, i := range items {
-		v := PlanItem{Kind: string(i.Kind), Name: i.Name, Size: i.Size, Note: i.Note, Users: i.Users}
+		v := PlanItem{Kind: string(i.Kind), Name: i.Name, Size: i.Size, Note: i.Note, Users: i.Users, HostNotes: i.HostNotes}
 		v.NotRestored = (*NotRestored)(i.NotRestored)
 		if i.Kind == op.PlanBackup || i.Kind == op.PlanOtherBackup {
 			v.Verification = "unknown"

@@ -45,6 +45,7 @@ type OpRequest struct {
 
 	StoppedOrders    int               `json:"stopped_orders,omitzero" doc:"Only in the response to a keep: how many orders it has stopped, including this one."`
 	StoppedRotations []StoppedRotation `json:"stopped_rotations,omitempty" nullable:"false" doc:"Only in the response to a keep: the tools that can no longer delete the guest's snapshots."`
+	StoppedTool      *StoppedTool      `json:"stopped_tool,omitempty" doc:"Only in the response to a keep: the tool that had removed the guest. It now needs approval to remove, stop or reboot it."`
 
 	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"The earliest time at which the operation runs. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`
 	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order for a waiting guest or volume, and in the response to a withdrawal that kept the guest."`

@@ -115,7 +115,8 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 		OperationID: "make-request", Path: "/v1/requests", Summary: "Request an operation", DefaultStatus: http.StatusCreated,
 		Description: "The service reads the target, writes the order, and submits it once enough people have signed it. " +
 			"The caller counts as the requester. If the response is lost, retry with the same Idempotency-Key. " +
-			"Without a key, a retry creates a second request.",
+			"Without a key, a retry creates a second request. " +
+			"No standing order covers a request. Those only cover calls at the gateway, where the host checks the caller's rights.",
 	}, map[int]string{201: "The request."}, map[int]string{
 		403: "The policy doesn't allow the operation, or the caller lacks the scope.",
 		412: "The target doesn't exist, or its state doesn't allow the operation. No request was created.",
@@ -309,6 +310,7 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 	shown.StoppedOrders = r.StoppedOrders
 	if guest := shown.Target.Guest; guest != nil && shown.OrderStatus().GuestKept() {
 		shown.StoppedRotations = a.stoppedRotations(ctx, guest.VMID)
+		shown.StoppedTool = a.stoppedTool(ctx, guest.VMID)
 	}
 	return &requestOutput{Body: shown}, nil
 }

@@ -26,6 +26,7 @@ type Volume struct {
 	VMID      *api.Number `json:"vmid"`
 	Parent    *string     `json:"parent"`
 	Protected api.Flag    `json:"protected"`
+	Notes     string      `json:"notes"` // the first line of a backup's
 	// Verification is the last one of a backup, on a Proxmox Backup Server.
 	Verification struct {
 		State string `json:"state"` // ok or failed

@@ -9,7 +9,7 @@ import { fullStop, guestState, guestWhy, noReason, targetText } from './words.js
  * @typedef {{state: string, why?: string, protected_until?: string}} Wait
  * @typedef {{class?: string, target: any, name?: string}} Named
  * @typedef {Named & {nonce: string, wait?: Wait, status?: any, stopped_orders?: number, stopped_rotations?: any[],
- *   isComing?: boolean}} Order
+ *   stopped_tool?: {client: string, standing_orders: string[]}, isComing?: boolean}} Order
  */
 
 /**
@@ -106,8 +106,27 @@ export function summaryText(results) {
   const texts = results.filter(r => !isSpared(r)).map(resultText);
   const plain = texts.filter(r => r.plain), notable = texts.filter(r => !r.plain);
   const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
-  const warnings = [sparedText(results), rotationWarning(results.flatMap(r => r.kept ?? []))];
+  const warnings = [sparedText(results), toolsWarning(results.flatMap(r => r.kept ?? []))];
   return [...[...notable, ...summary].map(r => r.text), ...warnings].filter(Boolean).join(' ');
+}
+
+/**
+ * toolsWarning says what tools can no longer do by themselves after some keeps, and how people end that. It may be empty.
+ * @param {(Order | undefined)[]} keeps
+ */
+export function toolsWarning(keeps) {
+  const stopped = keeps.flatMap(r => r?.stopped_tool ? [{ ...r.stopped_tool, vmid: r.target.guest.vmid }] : []);
+
+  const warnings = [...new Set(stopped.map(s => s.client))].map(tool => {
+    const own = stopped.filter(s => s.client === tool);
+    const orders = [...new Set(own.flatMap(s => s.standing_orders))];
+    const [guests, them] = own.length > 1 ? ['these guests', 'them'] : ['this guest', 'it'];
+    const remedy = orders.length > 0
+      ? `run writ standing renew ${orders.join(' ')} --kept ${own.map(s => s.vmid).join(',')}`
+      : `sign a standing order that lists ${them} under “kept”`;
+    return `From now on, ${tool} needs approval to remove ${guests}, and also to stop or reboot ${them}. To lift that, ${remedy}.`;
+  });
+  return [...warnings, rotationWarning(keeps)].filter(Boolean).join(' ');
 }
 
 /**

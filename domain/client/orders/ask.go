@@ -29,7 +29,7 @@ func (d *Desk) withSpec(ctx context.Context, p preparation, ask func(request.Cal
 	var cant op.Obstacle
 	err := ask(by, request.Spec{
 		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: call.kept != nil,
-		Reason: reason(call, p.meaning, why.String()), Cover: p.verdict.cover,
+		Reason: reason(call, p.meaning, why.String()), CallerReason: o.Reason, Cover: p.verdict.cover,
 		Means: func(seen op.Observed) string {
 			if t := d.task(ctx, o); t.Phase == Ended && !t.untried { // people have said no while the target was being read
 				cant = op.Because(t.Exit)
@@ -99,4 +99,5 @@ func personOf(name string) string {
 	return name
 }
 
-const maxReason = 500
+// maxReason leaves room in a document for the caller's own reason.
+const maxReason = 750

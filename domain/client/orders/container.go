@@ -36,7 +36,8 @@ func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
 		return d.askPeople(ctx, p)
 	}
 
-	ctx = host.HandOn(ctx, nil) // that look shows the container running
+	ctx = host.HandOn(ctx, nil)       // that look shows the container running
+	p.call.by.Reason = p.order.Reason // the stop gets the removal's reason, even if a repeat has another
 	if p.call.after, err = d.stopForRemoval(ctx, p.call); err != nil {
 		return err
 	}

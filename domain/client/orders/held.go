@@ -120,7 +120,7 @@ func (h *hold) stops(before Task) bool {
 
 // whyHeld tells people why they are asked.
 func whyHeld(g bin.Guest) string {
-	return "CAREFUL: no standing order covers this, because " + g.WaitText()
+	return careful + "no standing order covers this, because " + g.WaitText()
 }
 
 // KeepOrHoldObstacle returns a warning if a guest was kept or waits.

@@ -35,7 +35,10 @@ type Calls interface {
 }
 
 // A WaitsError says that people haven't approved a host-call yet, and where they can.
-type WaitsError struct{ Link string }
+type WaitsError struct {
+	Order op.Nonce
+	Link  string
+}
 
 func (e *WaitsError) Error() string {
 	return "waits for approval: " + e.Link + " . Nothing was changed yet: once it is approved, do exactly the same again"
@@ -79,7 +82,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	case t.Phase != Waiting:
 		return t.Order.Nonce, nil // an earlier repetition has submitted it
 	case !t.awaitsCall:
-		return "", &WaitsError{Link: d.whereToApprove(t.Order.Nonce)}
+		return "", &WaitsError{Order: t.Order.Nonce, Link: d.whereToApprove(t.Order.Nonce)}
 	}
 
 	if err := d.checkKeptUntouched(ctx, by, in, t.Order.Nonce); err != nil {

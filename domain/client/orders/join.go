@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // This file decides whether a call joins an earlier order, is rejected, or starts a new order.
@@ -202,9 +203,29 @@ func (d *Desk) decide(call opCall, h *client.History, m client.Meaning, open Tas
 	case call.obstacle != nil:
 		return decision{rejection: call.obstacle} // the host would refuse it, too
 	}
+
+	reason, err := call.callerReason()
+	if err != nil {
+		return decision{rejection: err}
+	}
+
 	n := op.NonceOf(d.cfg.Service.Random())
 	upid := d.cfg.Service.UPID(call.by, call.in, now, taskSuffix(n))
-	return decision{event: &client.Ordered{Nonce: n, Intent: call.in, Guest: call.guest, Needless: call.needless, UPID: upid}}
+	return decision{event: &client.Ordered{Nonce: n, Intent: call.in, Guest: call.guest, Needless: call.needless, UPID: upid, Reason: reason}}
+}
+
+// callerReason returns the reason to record with a call's order. A needless call leads to no op, so its reason is ignored.
+func (call opCall) callerReason() (string, error) {
+	if call.needless {
+		return "", nil
+	}
+
+	reason := signedop.TidyReason(call.by.Reason)
+	if err := signedop.CheckCallerReason(reason); err != nil {
+		why := fmt.Sprintf("%s: %v. Nothing was done: correct this header, or leave it out", ReasonField, err)
+		return "", &RefusedError{Field: ReasonField, Why: why}
+	}
+	return reason, nil
 }
 
 // rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -168,12 +170,19 @@ func whyKept(k *bin.Keep) op.Obstacle {
 	if k == nil {
 		return op.Obstacle{}
 	}
+	return op.Because(careful + "no standing order covers this, because " + keepText(k))
+}
+
+// careful begins the warning in a request's reason. It is on record, and the log of a stop finds the warning by it.
+const careful = "CAREFUL: "
+
+// keepText says who kept a guest, when and why.
+func keepText(k *bin.Keep) string {
 	name, by := cmp.Or(k.Identity.Name, "it"), ""
 	if bin.IsCaller(k.By) {
 		by = " by " + personOf(k.By)
 	}
-	warning := fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, text.Minute(k.At))
-	return op.Because(withReason(warning, k.Reason))
+	return withReason(fmt.Sprintf("%s was kept%s on %s", name, by, text.Minute(k.At)), k.Reason)
 }
 
 // maxKeepReason leaves room in a request's reason for how to lift the keep.
@@ -190,9 +199,38 @@ func (d *Desk) whyNotLifted(ctx context.Context, a standing.ClientOp, notCovered
 	}
 
 	k.Reason = text.Shorten(k.Reason, maxKeepReason)
-	guest := a.Keeps[0].Guest
+	var orders []op.Nonce
 	if order := d.cfg.Standing.OrderToRenew(ctx, a); order != "" {
-		return op.Becausef("%s. To lift that, run %s", whyKept(k), standing.CommandToLift([]op.Nonce{order}, guest.VMID))
+		orders = append(orders, order)
 	}
-	return op.Becausef("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}]", whyKept(k), guest.Type, guest.VMID)
+
+	guest := a.Keeps[0].Guest
+	return op.Becausef("%s. %s", whyKept(k), standing.HowToLift(orders, op.Guest{Type: guest.Type, VMID: guest.VMID}))
+}
+
+// whyStopWaits tells people that a keep holds a stop or reboot which the policy lets pass, and how to lift it. It returns no obstacle
+// for other calls, or if that can't be checked.
+func (d *Desk) whyStopWaits(ctx context.Context, call opCall) op.Obstacle {
+	if call.kept == nil || call.held != nil || !call.in.About().MayPass {
+		return op.Obstacle{}
+	}
+	if passes, err := d.cfg.Service.WithoutApproval(ctx, call.in); err != nil || !passes {
+		return op.Obstacle{}
+	}
+	if kept, err := d.isKeptFrom(ctx, call); err != nil || !kept {
+		return op.Obstacle{}
+	}
+
+	k, guest := *call.kept, *call.in.Target.Guest
+	k.Reason = text.Shorten(k.Reason, maxKeepReason)
+	orders := d.cfg.Standing.OrdersToRenew(ctx, call.by.Client, guest.VMID)
+	return op.Becausef("%sa tool needs approval for this, because %s. %s", careful, keepText(&k), standing.HowToLift(orders, guest))
+}
+
+// warningIn returns writ's warning in a request's reason, such as that of a keep; empty if it has none. Unlike the guest's keeps,
+// that never changes, so a log can show it.
+func warningIn(r request.Request) string {
+	doc, _ := request.ParseDocument(r.Document) // without it, there is no warning to show
+	_, warning, _ := strings.Cut(signedop.WithoutCallerReason(doc.Reason), careful)
+	return warning
 }

@@ -89,6 +89,11 @@ func (d *Desk) requestLines(o *client.Order, r request.Request) []string {
 	// Some tools show no line but the first.
 	lines := []string{d.WaitsFor(o.Nonce), whenItRuns(o.Intent) + "; the request expires at " + text.Time(r.ExpiresAt)}
 
+	if o.Intent.About().MayPass { // tools are used to stops that pass, so the log says why this one doesn't
+		if warning := warningIn(r); warning != "" {
+			lines = append(lines, warning)
+		}
+	}
 	for _, warning := range r.Plan.Warnings() {
 		lines = append(lines, warning.String())
 	}

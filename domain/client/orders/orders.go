@@ -35,6 +35,8 @@ type Caller struct {
 	AuthID string // as the host knows it: user@realm or user@realm!token
 	// Address is where the call came from; empty if unknown.
 	Address string
+	// Reason is why it wants the call, in its own words and unchecked. It only counts if the call starts a new order.
+	Reason string
 	// Page means that a person clicked a button on the host's own page.
 	Page bool
 	// Limited reports whether the caller lacks the right to audit all guests. Answers then name only the guest that the caller
@@ -97,6 +99,7 @@ type StandingOrders interface {
 	standing.Orderer
 	RotationsOf(ctx context.Context, client string) ([]signedop.StandingOrder, error)
 	LiftsKeeps(ctx context.Context, client string, keeps []standing.Kept) (bool, error)
+	OrdersToRenew(ctx context.Context, client string, vmid int) []op.Nonce
 	KeepWarning(ctx context.Context, vmid int) string
 }
 
@@ -177,6 +180,9 @@ type RefusedError = refusal.RefusedError
 
 // An UnavailableError is temporary. A repeated call continues the same order.
 type UnavailableError = refusal.UnavailableError
+
+// ReasonField is the Field of a refusal of Caller.Reason, and the header in which callers send their reason.
+const ReasonField = "Writ-Reason"
 
 // ErrNoGuest says that the host has no such guest, as a quorate cluster says.
 var ErrNoGuest = errors.New("the host has no such guest")

@@ -231,6 +231,8 @@ func (*world) RotationsOf(context.Context, string) ([]signedop.StandingOrder, er
 // LiftsKeeps finds no renewal.
 func (*world) LiftsKeeps(context.Context, string, []standing.Kept) (bool, error) { return false, nil }
 
+func (*world) OrdersToRenew(context.Context, string, int) []op.Nonce { return nil }
+
 func (*world) KeepWarning(context.Context, int) string { return "" }
 
 func (*world) ReadOnce(ctx context.Context) context.Context { return ctx }

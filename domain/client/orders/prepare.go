@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -234,6 +235,7 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 		return refused("%s", call.refusal)
 	}
 
+	v.why = cmp.Or(d.whyStopWaits(ctx, call), v.why)
 	ctx = host.HandOn(ctx, call.look)
 	p := preparation{call: call, order: o, meaning: m, verdict: v}
 	switch {

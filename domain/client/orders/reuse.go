@@ -108,7 +108,7 @@ func (s *useSearch) note(use string, ended time.Time) {
 	}
 
 	did := fmt.Sprintf(use, s.guest.VMID, s.desk.ago(ended))
-	s.last = &otherUse{until: ended, why: op.Because("CAREFUL: " + s.call.by.Client + " " + did)}
+	s.last = &otherUse{until: ended, why: op.Because(careful + s.call.by.Client + " " + did)}
 }
 
 // findOwnUses notes the guests that the client's other orders were to take, and an earlier use that none of them has ended.

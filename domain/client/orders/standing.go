@@ -61,6 +61,7 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 	a := standing.ClientOp{
 		Client: call.by.Client, Address: call.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: call.seen, Since: call.askedAt, Keeps: keeps,
 		Click: call.by.clicks() && call.in.Class == op.GuestDestroy, CalledAt: call.delayedSince, Declined: call.declined,
+		Reason: o.Reason,
 	}
 
 	warning, inDoubt := "", m.Verdict != client.Means

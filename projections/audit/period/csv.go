@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/csv"
 	"io"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -50,7 +49,7 @@ var columns = []column{
 		if o.Backups == nil {
 			return ""
 		}
-		return o.Backups.Text(math.MaxInt)
+		return o.Backups.cell()
 	}},
 	{"sealed", func(o *Operation) string { return strconv.FormatBool(o.Sealed) }},
 	{"exceptions", func(o *Operation) string { return list(o.Exceptions) }},

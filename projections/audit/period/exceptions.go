@@ -155,6 +155,7 @@ func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 		return
 	}
 	p.addToStart(e)
+	p.noteOutsideDeletion(e, at)
 	if !p.has(at) {
 		p.noteLeftOut(at)
 		return

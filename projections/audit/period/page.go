@@ -2,6 +2,7 @@ package period
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/sha256"
 	_ "embed"
 	"fmt"
@@ -71,7 +72,7 @@ type page struct {
 	CSV    string
 
 	Groups []group // the kinds that have exceptions
-	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Standing, Stories, Starts listing }
+	Lists  struct{ Changes, Powers, Operations, Orders, Waiting, Declined, Freezes, Standing, Stories, Starts, Backups listing }
 
 	// overflow are the CSV's rows for the lists that the page can't show whole, unless other rows have their entries.
 	overflow []*Operation
@@ -88,6 +89,7 @@ const (
 	standingRow = "standing-order"
 	startRow    = "start"
 	policyRow   = "policy-change"
+	backupRow   = "backup"
 )
 
 type group struct {
@@ -107,6 +109,7 @@ func newPage(r *Report, o Origin) (*page, error) {
 	p.Lists.Powers = fit(&l, "power", r.Powers(), roomForOthers)
 	p.Lists.Operations = fit(&l, "operation", p.listed(), roomForOperations)
 	p.Lists.Orders = fit(&l, "order", p.summed(), roomForOthers)
+	p.Lists.Backups = fit(&l, "backup", r.Backups, roomForOthers) // a page has either these or the orders
 	p.Lists.Waiting = fit(&l, "note", r.Waiting, roomForOthers)
 	p.Lists.Declined = fit(&l, "note", r.Declined, roomForOthers)
 	p.Lists.Freezes = fit(&l, "note", r.Freezes, roomForOthers)
@@ -118,7 +121,12 @@ func newPage(r *Report, o Origin) (*page, error) {
 	for _, c := range r.Changes {
 		changes = append(changes, Note{At: c.At, Title: fmt.Sprint("Policy ", c.Policy), Text: strings.Join(c.Sentences, " ")})
 	}
+	var backups []Note
+	for _, b := range r.Backups {
+		backups = append(backups, Note{At: cmp.Or(b.DeletedAt, b.SeenAt), Title: b.Name, Text: b.Fate()})
+	}
 	p.addOverflow(p.Lists.Changes, policyRow, changes)
+	p.addOverflow(p.Lists.Backups, backupRow, backups)
 	p.addOverflow(p.Lists.Waiting, waitingRow, r.Waiting)
 	p.addOverflow(p.Lists.Declined, declinedRow, r.Declined)
 	p.addOverflow(p.Lists.Freezes, freezeRow, r.Freezes)

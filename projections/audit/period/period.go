@@ -92,6 +92,8 @@ type Report struct {
 	NextBegan time.Time
 	// Stories are those of the guests that had the report's VMID in the period.
 	Stories []*audit.GuestStory
+	// Backups are those that the record shows under the report's VMID.
+	Backups []Backup
 
 	outside []*Operation // the CSV's rows for what was destroyed, or may have been, without an op on record
 	starts  []*start
@@ -111,6 +113,7 @@ type replay struct {
 	requested  map[int][]audit.GuestFact // see followGuests
 	goneAt     map[string]time.Time      // of each order's guest
 	declined   map[string]int            // the index in Declined of each order
+	deletions  []Backup                  // under the report's VMID, at any time
 	keys       keys
 	newest     gate.Loaded
 	policy     *gate.Policy // newest, compiled; nil if it is invalid

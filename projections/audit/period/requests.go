@@ -1,9 +1,7 @@
 package period
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -77,7 +75,7 @@ func (p *replay) forget(n op.Nonce) {
 }
 
 func (p *replay) requestMade(e request.Made) *asked {
-	a := &asked{document: e.Document, digest: e.DocumentSHA256, by: p.requesterNamed(e.RequestedBy), backups: backupsOf(e.Plan)}
+	a := &asked{document: e.Document, digest: e.DocumentSHA256, by: p.requesterNamed(e.RequestedBy), backups: backupsOf(e)}
 	a.made, a.streams.Op = e.At, op.New("", e.Nonce)
 	a.by.claimed = request.IsClaim(e.AskedBy)
 	a.by.recorded = !a.by.claimed
@@ -87,17 +85,6 @@ func (p *replay) requestMade(e request.Made) *asked {
 		a.via = audit.SafeLine(e.AskedBy)
 	}
 	return a
-}
-
-func backupsOf(plan op.Plan) Backups {
-	b := Backups{Whole: plan.Class != "" && len(plan.Unknown) == 0}
-	newestFirst := func(x, y op.PlanItem) int { return cmp.Compare(y.Time, x.Time) }
-	for _, item := range slices.SortedStableFunc(slices.Values(plan.Remains), newestFirst) {
-		if item.Kind == op.PlanBackup {
-			b.Listed = append(b.Listed, audit.SafeLine(item.Name))
-		}
-	}
-	return b
 }
 
 // withdrawn lists a request that a caller has declined. Those that the service has ended have no caller.

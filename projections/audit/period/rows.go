@@ -65,6 +65,7 @@ type Operation struct {
 	Exceptions []Kind
 
 	writ          *signedop.Unverified // of the running attempt
+	otherBackups  Backups              // that the plan of a backup's deletion has listed
 	skipped       string               // describes the wait that its order has skipped
 	duringAttempt []*request.No        // the objections
 	sidesteps     []Exception          // of the kinds NewRule and Overruled
@@ -73,15 +74,6 @@ type Operation struct {
 	first, last   uint64 // numbers of its events
 	listed        bool   // an attempt falls in the period
 	kind          Kind   // of a row of the CSV that isn't an operation
-}
-
-// Backups are those that the record shows for a guest.
-type Backups struct {
-	Listed []string // by the plan, newest first
-	// Whole reports whether the plan is on record, and has no gaps.
-	Whole bool
-	// Checked is the backup that the policy demanded, as seen right before the launch.
-	Checked string
 }
 
 func short(n op.Nonce) string { return audit.SafeLine(strings.TrimSuffix(n.Short(), "…")) }
@@ -95,6 +87,9 @@ func (p *replay) opEvent(e audit.Observed) {
 
 	p.active = o.Since
 	p.followNos(o)
+	if e.Event.Type == op.TypeSucceeded {
+		p.noteDeletion(o)
+	}
 	if a := p.requests[o.Nonce]; a != nil {
 		a.streams.Op = *o
 	}
@@ -284,6 +279,8 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 		}
 		if row.Backups != nil {
 			*row.Backups = in.backups
+		} else if p.VMID != 0 && e.Class == op.BackupDelete {
+			row.otherBackups = in.backups
 		}
 	}
 }
@@ -420,6 +417,7 @@ func (p *replay) sumUp() {
 		}
 	}
 
+	p.listBackups()
 	p.listFreezes()
 	p.listStandingOrders()
 	p.tellStories()

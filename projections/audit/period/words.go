@@ -261,23 +261,3 @@ func (o *StandingOrder) Outcomes() []string {
 	}
 	return all
 }
-
-// Text lists at most so many backups. It never claims that there were none unless a whole plan shows that.
-func (b *Backups) Text(most int) string {
-	text := strings.Join(b.Listed[:min(most, len(b.Listed))], ", ")
-	if len(b.Listed) > most {
-		text += fmt.Sprintf(" and %d more", len(b.Listed)-most)
-	}
-	switch {
-	case text == "" && b.Whole:
-		text = "the plan listed no backup"
-	case text == "" && b.Checked == "":
-		text = "backups not recorded"
-	case text != "" && !b.Whole:
-		text += " (the plan's list may be incomplete)"
-	}
-	if b.Checked != "" {
-		text = strings.TrimPrefix(text+"; seen right before the launch: "+b.Checked, "; ")
-	}
-	return text
-}

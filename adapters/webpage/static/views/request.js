@@ -10,7 +10,7 @@ import {
   pruneWarnings, stateText, upText,
 } from '../facts.js';
 import { effectOn, freezeNote, readFreeze } from '../frozen.js';
-import { rotationWarning } from '../keepresult.js';
+import { toolsWarning } from '../keepresult.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
 import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
@@ -232,7 +232,7 @@ export async function show(place, [nonce], context) {
       });
       const declined = await insist(`${path}/withdraw`, { reason });
       takeAnswer(declined);
-      state.said = rotationWarning([declined]);
+      state.said = toolsWarning([declined]);
     }, () => isDeclined() ? 'It is declined.' : '');
     return isAnswered || isDeclined();
   }

@@ -32,6 +32,7 @@ The interface has no authentication, so keep it on loopback.
 
 To reuse a VMID after its guest is destroyed, add another guest with that number. POST /sim/guests takes it as JSON:
 {"vmid": 100, "name": "next", "disks": ["local-lvm:8"], "macs": [""]}. The new guest has its own identity.
+With "pool", it joins a resource pool. Create that first through the host's API, with POST /api2/json/pools.
 
 With --dir it writes the files that clients need to a folder, which writ init --pvesim reads.
 Started again with the same folder, it uses the same address, and all guests exist again.

@@ -17,6 +17,7 @@ type Flags struct {
 	class, Node  string
 	QEMU, LXC    int
 	vmids        []int      // see AllowSeveral
+	volumes      []string   // as above
 	named        []op.Guest // see SetGuests
 	volume, disk string
 	pool         string

@@ -1,6 +1,7 @@
 package writfile
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -14,10 +15,15 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// AllowSeveral makes --qemu and --lxc accept several guests, such as 105,107,110-115. Call it after Register.
+// AllowSeveral makes --qemu and --lxc accept several guests, such as 105,107,110-115, and lets --volume be repeated. Call it
+// after Register.
 func (f *Flags) AllowSeveral(cmd *cobra.Command) {
 	AllowVMIDList(cmd, "qemu", &f.QEMU, &f.vmids)
 	AllowVMIDList(cmd, "lxc", &f.LXC, &f.vmids)
+
+	volume := cmd.Flags().Lookup("volume")
+	volume.Value = &volumesFlag{first: &f.volume, all: &f.volumes}
+	volume.Usage += "; repeat it for several"
 }
 
 // AllowVMIDList makes a command's flag accept lists and ranges. The flag's own variable gets the first VMID.
@@ -27,7 +33,7 @@ func AllowVMIDList(cmd *cobra.Command, name string, first *int, all *[]int) {
 	flag.Usage += ", or several: 105,107,110-115"
 }
 
-// Intents returns an intent for each guest.
+// Intents returns an intent for each guest or volume.
 func (f *Flags) Intents() ([]op.Intent, error) {
 	in, err := f.Intent()
 	if err != nil {
@@ -42,6 +48,11 @@ func (f *Flags) Intents() ([]op.Intent, error) {
 	for i := 1; i < len(f.named); i++ {
 		next := in.Clone()
 		*next.Target.Guest = f.named[i]
+		all = append(all, next)
+	}
+	for i := 1; i < len(f.volumes); i++ {
+		next := in.Clone()
+		next.Target.Volume = f.volumes[i]
 		all = append(all, next)
 	}
 	return all, nil
@@ -111,3 +122,31 @@ func (g *guestsFlag) String() string {
 
 // Type implements pflag.Value. It is the placeholder in help.
 func (*guestsFlag) Type() string { return "VMIDs" }
+
+// A volumesFlag holds the ids of volumes.
+type volumesFlag struct {
+	first *string
+	all   *[]string
+}
+
+// Set implements pflag.Value.
+func (v *volumesFlag) Set(id string) error {
+	if id == "" {
+		return errors.New("it is empty: give an id such as local-lvm:vm-105-disk-1")
+	}
+	if !slices.Contains(*v.all, id) {
+		*v.all = append(*v.all, id)
+	}
+
+	if len(*v.all) > signedop.MaxBatch {
+		return fmt.Errorf("%d volumes, at most %d are allowed", len(*v.all), signedop.MaxBatch)
+	}
+	*v.first = (*v.all)[0]
+	return nil
+}
+
+// String implements pflag.Value.
+func (v *volumesFlag) String() string { return strings.Join(*v.all, " ") }
+
+// Type implements pflag.Value. It is the placeholder in help.
+func (*volumesFlag) Type() string { return "ID" }

@@ -7,7 +7,7 @@ import { newestEndFirst, newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
-import { keptText, rotationWarning } from '../static/keepresult.js';
+import { keptText, rotationWarning, toolsWarning } from '../static/keepresult.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
 import { outsideText } from '../static/rows.js';
@@ -333,6 +333,10 @@ test('keeps name the tools that they stop, and one command', () => {
   const kept = vmid => ({ target: { guest: { vmid } }, stopped_rotations: [{ client: 'autosnap', standing_order: '5c0e71d4' }] });
   assert.match(rotationWarning([kept(105), undefined, {}, kept(106)]), /so autosnap can’t .* writ standing renew 5c0e71d4 --kept 105,106$/);
   assert.equal(rotationWarning([{}, undefined]), '');
+
+  const removed = vmid => ({ target: { guest: { vmid } }, stopped_tool: { client: 'billing', standing_orders: ['6f1c9a0e'] } });
+  assert.match(toolsWarning([removed(201), removed(202), kept(105)]), /billing needs approval .* renew 6f1c9a0e --kept 201,202\. .*autosnap/);
+  assert.equal(toolsWarning([{}, undefined]), '');
 });
 
 test('a held guest has no day, even while it lacks approvals', () => {

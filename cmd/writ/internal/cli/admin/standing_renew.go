@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -38,7 +41,8 @@ Guests in the recycle bin keep their day, kept guests stay kept, and recent remo
 against the limit.
 
 With --kept, the new order also covers guests that people have kept. An order for snapshots goes on
-covering them after later renewals, unless people keep them again.
+covering them after later renewals, unless people keep them again. An order with undo doesn't, so its
+renewal names the guests that it drops.
 
 It looks for your SSH key in ~/.ssh. If it needs another key, it writes a file to sign.`,
 		Example: "  sudo writ standing renew a6beea26\n  sudo writ standing renew 5c0e71d4 --kept 105",
@@ -70,12 +74,15 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 	}
 
 	now := a.Now() // before the old order is read, so that a keep in between isn't lifted
-	old, err := readRenewable(ctx, c, id)
+	old, lifted, err := readRenewable(ctx, c, id)
 	if err != nil {
 		return err
 	}
 
-	kept := old.Kept
+	var kept []signedop.GuestIdentity
+	if old.IsRotation() {
+		kept = slices.Clone(lifted)
+	}
 	for _, vmid := range f.kept {
 		guest, err := readIdentity(ctx, c, vmid)
 		if err != nil {
@@ -94,6 +101,11 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 
 	writfile.DescribeStanding(console.SafeWriter{W: a.Err}, signing.Order, a.Now())
 	powerchange.Plan{Sign: &signing.Order}.Show(ctx, a.Err, c, a.Now())
+	if dropped := droppedGuests(ctx, c, lifted, kept); len(dropped) > 0 {
+		fmt.Fprintf(a.Err, "\nThe renewal no longer covers %s (%s), so %s needs approval again, even for a stop or reboot.\n"+
+			"To prevent that, renew with --kept %s\n",
+			console.Count(len(dropped), "kept guest", "kept guests"), vmidList(dropped), old.Client, vmidList(slices.Concat(dropped, f.kept)))
+	}
 	if err := a.Agree(ctx, f.yes, "\nRenew it?"); err != nil {
 		return err
 	}
@@ -103,6 +115,33 @@ func (a *app) renew(ctx context.Context, c *apiclient.Client, f renewFlags, id s
 		return err
 	}
 	return a.Show(result, result.Text)
+}
+
+// droppedGuests returns the VMIDs of the lifted guests that a renewal leaves out. It omits guests that are gone, because --kept would
+// fail for them, or name another guest.
+func droppedGuests(ctx context.Context, c *apiclient.Client, lifted, kept []signedop.GuestIdentity) (vmids []int) {
+	for _, guest := range lifted {
+		if slices.ContainsFunc(kept, func(g signedop.GuestIdentity) bool { return g.VMID == guest.VMID }) {
+			continue
+		}
+
+		now, err := readIdentity(ctx, c, guest.VMID)
+		problem, isProblem := errors.AsType[*route.Problem](err)
+		isGone := (isProblem && problem.Reason == route.NotFound) || (err == nil && !now.Same(guest))
+		if !isGone {
+			vmids = append(vmids, guest.VMID)
+		}
+	}
+	return vmids
+}
+
+// vmidList returns VMIDs as --kept takes them.
+func vmidList(vmids []int) string {
+	var items []string
+	for _, vmid := range slices.Sorted(slices.Values(vmids)) {
+		items = append(items, strconv.Itoa(vmid))
+	}
+	return strings.Join(items, ",")
 }
 
 // readIdentity asks the service for the identity of the guest that has a VMID.
@@ -121,36 +160,36 @@ func readIdentity(ctx context.Context, c *apiclient.Client, vmid int) (none sign
 	return signedop.Document{Target: plan.Op().Target, Expect: *plan.Expect}.IdentityExpected()
 }
 
-// readRenewable returns the terms of an order that a renewal would replace. Kept has the guests that the renewal goes on covering.
-func readRenewable(ctx context.Context, c *apiclient.Client, id string) (none signedop.StandingOrder, _ error) {
+// readRenewable returns the terms of an order that a renewal would replace. Lifted are the guests whose keeps it still lifts.
+func readRenewable(
+	ctx context.Context, c *apiclient.Client, id string,
+) (none signedop.StandingOrder, lifted []signedop.GuestIdentity, _ error) {
 	n, err := findStanding(ctx, c, id)
 	if err != nil {
-		return none, err
+		return none, nil, err
 	}
 
 	var s requests.StandingOrder
 	if err := c.Get(ctx, "/v1/standing/"+string(n), &s); err != nil {
-		return none, err
+		return none, nil, err
 	}
 	switch {
 	case standing.State(s.State) == standing.StateVoid:
-		return none, fmt.Errorf("standing order %s was voided, so it can't be renewed. To make a new one, see writ standing --help", n.Short())
+		return none, nil, fmt.Errorf("standing order %s was voided, so it can't be renewed. To make a new one, see writ standing --help", n.Short())
 	case s.RenewedBy != "":
-		return none, fmt.Errorf("standing order %s has been renewed already, by %s", n.Short(), op.Nonce(s.RenewedBy).Short())
+		return none, nil, fmt.Errorf("standing order %s has been renewed already, by %s", n.Short(), op.Nonce(s.RenewedBy).Short())
 	}
 
 	signed, err := signedop.ParseStandingOrder(s.Envelope)
 	if err != nil {
-		return none, err
+		return none, nil, err
 	}
 	if !signed.Unverified().IsRenewable() {
-		return none, fmt.Errorf("standing order %s has no undo, so a second one would add to its limit. "+
+		return none, nil, fmt.Errorf("standing order %s has no undo, so a second one would add to its limit. "+
 			"Sign its terms again with writ sign --standing, and then void it", n.Short())
 	}
 
 	terms := signed.Unverified()
-	terms.Kept = slices.DeleteFunc(terms.Kept, func(g signedop.GuestIdentity) bool {
-		return !terms.IsRotation() || !slices.Contains(s.LiftsKeeps, g.VMID)
-	})
-	return terms, nil
+	lifted = slices.DeleteFunc(slices.Clone(terms.Kept), func(g signedop.GuestIdentity) bool { return !slices.Contains(s.LiftsKeeps, g.VMID) })
+	return terms, lifted, nil
 }

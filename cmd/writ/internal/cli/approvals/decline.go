@@ -132,5 +132,5 @@ func declinedText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  CAREFUL   %s\n", console.OneLine(r.Status.Damage.String()))
 	}
 	warnOfProtection(w, r)
-	warnOfRotations(w, r)
+	warnOfTools(w, r)
 }

@@ -105,13 +105,17 @@ func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason 
 
 	err = a.showRequest(o, func(w io.Writer, r *requests.OpRequest) {
 		keptText(w, r, reason)
-		warnOfRotations(w, r)
+		warnOfTools(w, r)
 	})
 	a.printRemainder(remainder{Warning: o.Warning})
 	return err
 }
 
-func warnOfRotations(w io.Writer, keeps ...*requests.OpRequest) {
+// warnOfTools says what tools can no longer do by themselves after some keeps.
+func warnOfTools(w io.Writer, keeps ...*requests.OpRequest) {
+	for _, warning := range requests.ToolWarnings(keeps...) {
+		fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
+	}
 	if warning := requests.RotationWarning(keeps...); warning != "" {
 		fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
 	}

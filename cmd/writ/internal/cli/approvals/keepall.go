@@ -236,7 +236,7 @@ func (a *app) showKept(guests []*keepTarget, reason string) error {
 		if len(failed) < len(guests) {
 			fmt.Fprintf(a.Out, "To see which guests the tool had stopped: writ changes --person %s --outcome done\n", removerOfAll(guests))
 		}
-		warnOfRotations(a.Out, kept...)
+		warnOfTools(a.Out, kept...)
 	}
 	return a.showOutcomes(all)
 }

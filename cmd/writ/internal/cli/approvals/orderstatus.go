@@ -189,6 +189,7 @@ func orderStatusText(w io.Writer, s *request.Status) {
 	row("to retry", s.ToRetry, true)
 	row("CAREFUL", s.Remedy, s.IsOver())
 	row("requested by", s.RequestedBy, true)
+	row("reason", s.Reason, true)
 	row("approved by", strings.Join(s.ApprovedBy, ", "), s.StandingOrder == "")
 	row("allowed", request.UnderOrderOf(s.ApprovedBy), s.StandingOrder != "")
 	row("runs", "by itself, from "+console.Time(s.RunsAt), s.WillRun && !s.RunsAt.IsZero())

@@ -44,8 +44,8 @@ a token with the scope request.
 
 If the policy says undo, a guest to destroy waits in the recycle bin first (writ bin, writ keep).
 
-Name guests by their names or numbers, or with --qemu 105,107,110-115 or --lxc. Each gets a request of
-its own, and people can approve them together.
+Name guests by their names or numbers, or with --qemu 105,107,110-115 or --lxc. For several volumes or
+backups, repeat --volume. Each gets a request of its own, and people can approve them together.
 
 The requester is the token's owner (writ token create --owner), or its name. With sudo on the
 service's machine it is $SUDO_USER, or --as.
@@ -206,7 +206,7 @@ func (a *app) request(ctx context.Context, c *apiclient.Client, f requestFlags, 
 	return a.showRequest(end, recordedEndText)
 }
 
-// requestSeveral makes a request for each guest.
+// requestSeveral makes a request for each guest or volume.
 func (a *app) requestSeveral(ctx context.Context, c *apiclient.Client, bodies []client.Request) error {
 	var all outcomes
 	var made []*requests.OpRequest

@@ -1,0 +1,97 @@
+package standing
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// After a keep, a tool needs approval even to stop the guest. This file finds the advice on how people end that. It decides nothing.
+
+// A Remover is the tool that had removed a guest which people have kept since.
+type Remover struct {
+	Client string
+	// Orders lift the keep if they are renewed with the guest. Without any, people must sign a new one.
+	Orders []op.Nonce
+}
+
+// RemoverOf returns the tool that had removed a kept guest. Its Client is empty if no tool did, or if people have lifted the keep for it.
+func (d *Desk) RemoverOf(ctx context.Context, vmid int) (Remover, error) {
+	g, err := bin.Load(ctx, d.cfg.Store, bin.GuestStream(vmid))
+	if err != nil || !g.RemovedByTool {
+		return Remover{}, err
+	}
+
+	orders, err := d.renewableOn(ctx, g.RemovedBy, vmid)
+	if err != nil || slices.ContainsFunc(orders, func(o signedop.StandingOrder) bool { return d.liftsKeepOf(ctx, o, vmid) }) {
+		return Remover{}, err
+	}
+	return Remover{Client: g.RemovedBy, Orders: noncesOf(orders)}, nil
+}
+
+// OrdersToRenew returns a client's orders whose renewal with a kept guest lets its stops pass again; nil if none is known.
+func (d *Desk) OrdersToRenew(ctx context.Context, client string, vmid int) []op.Nonce {
+	orders, _ := d.renewableOn(ctx, client, vmid) // without them, the advice is to sign a new order, which works too
+	return noncesOf(orders)
+}
+
+func (d *Desk) renewableOn(ctx context.Context, client string, vmid int) ([]signedop.StandingOrder, error) {
+	return d.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return o.Client == client && o.IsRenewable() })
+}
+
+// ordersOnGuest returns the wanted orders in force that would cover a guest if people hadn't kept it. It doesn't ask the host, so it
+// includes orders that select guests by pools, names or tags.
+func (d *Desk) ordersOnGuest(
+	ctx context.Context, vmid int, wanted func(signedop.StandingOrder) bool,
+) (orders []signedop.StandingOrder, _ error) {
+	policy, err := d.policy(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	s, err := d.Situation(ctx, policy)
+	s.Orders = slices.DeleteFunc(s.Orders, func(o gate.RecordedOrder) bool { return !wanted(o.Terms) })
+	if err != nil || len(s.Orders) == 0 {
+		return nil, err
+	}
+
+	powers := gate.PowersOf(s).OfOrders().OnGuest(s.Site, vmid, op.Facts{}).Statements(s.Now)
+	for _, o := range s.Orders {
+		if slices.ContainsFunc(powers, func(p gate.Statement) bool { return p.StandingOrder == o.Terms.Nonce }) {
+			orders = append(orders, o.Terms)
+		}
+	}
+	return orders, nil
+}
+
+func (d *Desk) liftsKeepOf(ctx context.Context, order signedop.StandingOrder, vmid int) bool {
+	return slices.ContainsFunc(d.stillLifted(ctx, order), func(g signedop.GuestIdentity) bool { return g.VMID == vmid })
+}
+
+func noncesOf(orders []signedop.StandingOrder) (nonces []op.Nonce) {
+	for _, o := range orders {
+		nonces = append(nonces, o.Nonce)
+	}
+	return nonces
+}
+
+// HowToLift says how people lift the keeps of some guests for a tool: by renewing its orders, or without any, by signing one.
+func HowToLift(orders []op.Nonce, guests ...op.Guest) string {
+	var vmids []int
+	var items []string
+	for _, g := range guests {
+		vmids = append(vmids, g.VMID)
+		items = append(items, fmt.Sprintf("{type: %s, vmid: %d}", g.Type, g.VMID))
+	}
+
+	if len(orders) == 0 {
+		return "To lift that, sign a new standing order with kept: [" + strings.Join(items, ", ") + "]"
+	}
+	return "To lift that, run " + CommandToLift(orders, vmids...)
+}
