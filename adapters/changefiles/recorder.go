@@ -378,3 +378,10 @@ func (r *Recorder) End() change.Position {
 	defer r.mu.Unlock()
 	return r.end
 }
+
+// Watch is End, with a channel that is closed once the record has grown beyond that.
+func (r *Recorder) Watch() (end change.Position, grown <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.end, r.grown
+}

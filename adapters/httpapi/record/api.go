@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
@@ -30,6 +31,8 @@ type Config struct {
 	Backup func(ctx context.Context, name string) (BackupMade, error)
 	// Changes writes the record of changes that passed the gateway.
 	Changes func(ctx context.Context, w io.Writer) error
+	// WatchGateway returns the end of that record, and a channel that is closed once it has grown; nil if the gateway is off.
+	WatchGateway func() (change.Position, <-chan struct{})
 	// Origin has the version and the style for reports.
 	Origin period.Origin
 	// Rebuild starts rebuilding the named view, and returns immediately; nil disables the route.

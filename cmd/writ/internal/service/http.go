@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/views/keyview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/refusalview"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/storyview"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/settlement"
@@ -159,8 +160,9 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 	s := h.service
 	c := s.opts.Config
 	changes := ops.Changes(changefiles.At(c.Serve.ProxmoxChanges)) // from times when the gateway was on
+	var watchGateway func() (change.Position, <-chan struct{})
 	if s.Changes != nil {
-		changes = s.Changes
+		changes, watchGateway = s.Changes, s.Changes.Watch
 	}
 
 	return httpapi.Config{
@@ -186,6 +188,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			Events:         s.subscribed,
 			MaxSubscribers: c.Limits.Subscribers,
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
+			WatchGateway:   watchGateway,
 			Views:          s.views.list,
 			Rebuild:        func(view string) { s.View(view).Rebuild() },
 			CheckRebuild:   s.views.checkRebuild,
