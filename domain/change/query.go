@@ -13,9 +13,9 @@ type Query struct {
 	VMID     int
 	Node     string
 	Person   string // a user, with or without the realm; a user's token; or a client
-	Search   string // in any member that people read, regardless of case
-	// Name is a guest's whole name, regardless of case. A change also matches it if it falls into one of Lives. Without a Name,
-	// such a change matches Search.
+	Search   string // in any member that people read: see Mentions
+	// Name is a guest's whole name, before or after the change, regardless of case. A change also matches it if it falls into one of
+	// Lives. Without a Name, such a change matches Search.
 	Name  string
 	Lives []Life
 	// From (inclusive) and Until (exclusive) limit when the change began. Zero: no limit.
@@ -32,8 +32,15 @@ type Life struct {
 	From, Until time.Time
 }
 
-func (c *Change) isDuring(l Life) bool {
-	return c.At.After(l.From) && (l.Until.IsZero() || !c.At.After(l.Until)) && c.Concerns(l.VMID)
+// Includes reports whether the guest had its VMID at a time.
+func (l Life) Includes(at time.Time) bool {
+	return at.After(l.From) && (l.Until.IsZero() || !at.After(l.Until))
+}
+
+func (c *Change) isDuring(l Life) bool { return l.Includes(c.At) && c.Concerns(l.VMID) }
+
+func (c *Call) hasName(name string) bool {
+	return strings.EqualFold(c.Name, name) || strings.EqualFold(c.NewName(), name)
 }
 
 // A Page is part of a list, newest change first.
@@ -63,7 +70,7 @@ func (q *Query) Matches(c *Change) bool {
 		return true
 	case q.VMID != 0 && !c.Concerns(q.VMID):
 		return false
-	case q.Name != "" && !strings.EqualFold(c.Name, q.Name) && !slices.ContainsFunc(q.Lives, c.isDuring):
+	case q.Name != "" && !c.hasName(q.Name) && !slices.ContainsFunc(q.Lives, c.isDuring):
 		return false
 	case q.Node != "" && !c.On(q.Node):
 		return false
@@ -95,7 +102,7 @@ func (c *Change) contains(lower string) bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), lower) })
+	return BeginsID(c.ID, lower) || slices.ContainsFunc(texts, func(text string) bool { return Mentions(text, lower) })
 }
 
 // A Position is a place in the record: before an entry, or at the end. Later places have larger positions.

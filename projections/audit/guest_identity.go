@@ -67,7 +67,7 @@ func (t *storyBuilder) storyOfObserved(f *GuestFact, id op.Identity) *GuestStory
 
 	edits := t.editsBetween(s.lastSeen, f.At)
 	match := s.match(id, len(edits) > 0 || s.changedWhileKept(id))
-	isRenamed := namesDiffer(s.id.Name, id.Name) && !slices.ContainsFunc(edits, func(c change.Change) bool { return newName(c) == id.Name })
+	isRenamed := namesDiffer(s.id.Name, id.Name) && !slices.ContainsFunc(edits, func(c change.Change) bool { return c.NewName() == id.Name })
 	if len(edits) > 0 && isRenamed && match == op.MatchPerhapsSame && s.match(id, false) != op.MatchSame {
 		match = op.MatchPerhapsOther // no recorded edit explains the new name
 	}
@@ -105,7 +105,7 @@ func (t *storyBuilder) checkNameInCall(s *GuestStory, c change.Change) {
 	name := c.Name
 	for _, edit := range t.editsBetween(c.At, s.firstSeen) { // the ledger may only know a later name
 		if edit.Name == name {
-			name = cmp.Or(newName(edit), name)
+			name = cmp.Or(edit.NewName(), name)
 		}
 	}
 	if c.Name != "" && len(s.Names) > 0 && !s.hadName(c.Name) && !s.hadName(name) {
@@ -285,14 +285,4 @@ func (t *storyBuilder) editsBetween(from, until time.Time) (edits []change.Chang
 		}
 	}
 	return edits
-}
-
-// newName returns the name that a call gives its guest, if any.
-func newName(c change.Change) string {
-	for _, p := range c.Params {
-		if (p.Name == "name" || p.Name == "hostname") && p.Value != nil && strings.HasSuffix(c.Path, "/config") {
-			return *p.Value
-		}
-	}
-	return ""
 }

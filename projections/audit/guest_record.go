@@ -48,6 +48,13 @@ type GuestQuery struct {
 	VMIDs   []int  // also the newest guests with these numbers, of which only the gateway may know the name
 }
 
+var kindAndVMID = regexp.MustCompile(`(?i)^(?:vm|vmid|ct|qemu|lxc|guest|container|virtual machine)[ /]+(\d+)$`)
+
+// BareGuest returns the VMID in a text such as "VM 101" or "qemu/101". It only trims other texts. No name has such a form.
+func BareGuest(typed string) string {
+	return kindAndVMID.ReplaceAllString(strings.TrimSpace(typed), "$1")
+}
+
 // NewGuestRecord returns an empty record for the guests that had a whole name or a VMID. Without either, it is for all guests.
 func NewGuestRecord(guest string) *GuestRecord {
 	r := &GuestRecord{

@@ -211,7 +211,7 @@ func (t *storyBuilder) addChanges() {
 		} else {
 			s.add(f, "changed", by, fmt.Sprintf("%s changed it: %s", by, what.String()))
 		}
-		s.recordName(newName(c), c.At)
+		s.recordName(c.NewName(), c.At)
 	}
 }
 

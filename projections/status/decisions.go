@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
@@ -201,13 +202,12 @@ func (d *Decision) matches(q *Query) bool {
 		q.Node != "" && d.Target.Node != q.Node,
 		q.Person != "" && !slices.Contains(d.By, q.Person):
 		return false
-	case len(q.Search) >= minIDSearch && strings.HasPrefix(string(d.Nonce), strings.ToLower(q.Search)),
-		q.searchFinds(d.Nonce):
+	case change.BeginsID(string(d.Nonce), strings.ToLower(q.Search)), q.searchFinds(d.Nonce):
 		return true
 	}
 	texts := append([]string{d.Text, d.Detail}, d.By...)
 	if d.Nonce != "" {
 		texts = append(texts, d.Target.String(), d.Reason)
 	}
-	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(q.Search))
+	return change.Mentions(strings.Join(texts, "\n"), strings.ToLower(q.Search))
 }

@@ -47,7 +47,7 @@ type Query struct {
 	Outcomes []Outcome // any of these
 	Person   string    // was involved in the op in any way
 	Identity string    // of the guest; see IdentityOf
-	// Search is a text in any member that people read, regardless of case.
+	// Search is a text in any member that people read: see change.Mentions.
 	Search string
 	// Undecided are ops in flight whose outcome recovery could not find out. The view can't know them; they count as Unknown.
 	Undecided []op.Nonce
@@ -313,7 +313,7 @@ func (q *Query) matchesVMID(t op.Target) bool {
 	return q.VMID == 0 || ((t.Guest != nil || q.WithVolumes) && t.Owner() == q.VMID)
 }
 
-func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), minIDSearch)])] }
+func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), shortID)])] }
 
 // searchFinds reports whether Search is a name that the guest of an order has had.
 func (q *Query) searchFinds(n op.Nonce) bool { return q.Name == "" && q.hasOrder(n) }
@@ -321,15 +321,14 @@ func (q *Query) searchFinds(n op.Nonce) bool { return q.Name == "" && q.hasOrder
 // everFailed needs no history: only a failure leads to another attempt, and a void keeps the kind of the failure before it.
 func (o *Op) everFailed() bool { return o.Attempt > 1 || o.Kind != "" }
 
-// minIDSearch is how much of a random id must be given: a guest's number is often part of one.
-const minIDSearch = 8
+// shortID is how many digits of a nonce the keys of Query.Orders have.
+const shortID = 8
 
 func (o *Op) contains(lower string) bool {
-	matchesID := strings.HasPrefix(string(o.Nonce), lower) || strings.HasPrefix(o.OpID, lower) || o.Identity == lower
-	if matchesID && len(lower) >= minIDSearch {
+	if change.BeginsID(string(o.Nonce), lower) || change.BeginsID(o.OpID, lower) || o.Identity == lower {
 		return true
 	}
 	texts := append([]string{string(o.Class), o.Title, o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)
 	texts = append(texts, o.Values...)
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), lower) })
+	return slices.ContainsFunc(texts, func(text string) bool { return change.Mentions(text, lower) })
 }

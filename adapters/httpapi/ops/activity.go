@@ -211,6 +211,8 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	if out.Body.Items, next = merge(parts, in.Limit); next != "" {
 		out.Body.Next = prefix + next
 	}
+	a.nameDestroyed(ctx, out.Body.Items)
+
 	lacksStatus := slices.ContainsFunc(out.Body.Items, func(item ActivityItem) bool { return item.Op != nil && item.Op.Status == nil })
 	out.Body.Incomplete = a.gapsOf(lag, &in.Filter, lacksStatus)
 	if !noChanges {
@@ -351,9 +353,7 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 	page, err := outside.List(ctx, a.Ledger, eventstore.Revision(before))
 	for _, r := range page.Reports {
 		// The service notices a destroy late, so the time of the task counts.
-		during := func(l change.Life) bool {
-			return l.VMID == r.Target.Owner() && r.Time.After(l.From) && (l.Until.IsZero() || !r.Time.After(l.Until))
-		}
+		during := func(l change.Life) bool { return l.VMID == r.Target.Owner() && l.Includes(r.Time) }
 		isFollowed := slices.ContainsFunc(q.Lives, during)
 		named := q.Name == "" || strings.EqualFold(r.Name, q.Name) || isFollowed
 		of := outsideQuery(q, isFollowed)

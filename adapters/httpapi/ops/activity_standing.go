@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -39,7 +40,7 @@ func (a *api) activeStandingOrders(ctx context.Context, q status.Query, cursor s
 		case d.At.Before(q.PageEnds) || len(p.items) == q.Limit:
 			p.next, p.rest = fmt.Sprint(left), d.At
 			return p, nil
-		case d.isBy(q.Signer) && d.isBy(q.Person) && strings.Contains(strings.ToLower(d.Text+d.Detail), strings.ToLower(q.Search)):
+		case d.isBy(q.Signer) && d.isBy(q.Person) && d.mentions(strings.ToLower(q.Search)):
 			p.items = append(p.items, datedItem{ActivityItem{Decision: d}, d.At, fmt.Sprint(left)})
 		}
 	}
@@ -47,6 +48,10 @@ func (a *api) activeStandingOrders(ctx context.Context, q status.Query, cursor s
 }
 
 func (d *Decision) isBy(person string) bool { return person == "" || slices.Contains(d.By, person) }
+
+func (d *Decision) mentions(lower string) bool {
+	return change.BeginsID(d.ID, lower) || change.Mentions(d.Text+" "+d.Detail, lower)
+}
 
 // standingOrderAt returns nil unless the register's event has led to a standing order.
 func (a *api) standingOrderAt(ctx context.Context, revision eventstore.Revision) (d *Decision, err error) {

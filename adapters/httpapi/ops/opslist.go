@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -53,7 +54,7 @@ type Filter struct {
 	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
 	Signer   string   `query:"signer" maxLength:"255" doc:"Only operations that this person signed. Use the name in the policy."`
 	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program requested, called for, submitted, approved, withdrew or settled."`
-	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match. So do the operations on a guest that has had this whole name."`
+	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. A number only matches as a whole. The first 8 or more digits of a nonce or attempt id also match. So do the operations on a guest that has had this whole name."`
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
 	From     string   `query:"from" maxLength:"64" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
 	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
@@ -61,13 +62,13 @@ type Filter struct {
 	EverFailed bool `query:"ever_failed" doc:"Only operations with a failed attempt, even if a later one succeeded."`
 	KeepsOnce  bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew, or would have it without the filter outcome. Also omit a backup-pin or backup-unpin that succeeded, unless class or search names its class, or a filter its id."`
 
-	unfollowed error // why the filter by name doesn't follow renames
-	storiesLag bool  // the filter by name may not know the newest guests
+	guests     toldStories // of the filter by name
+	unfollowed error       // why that filter doesn't follow renames
 }
 
 // isCurrent reports whether the filtered rows of a view include every acknowledged event.
 func (f *Filter) isCurrent(lag projections.Lag) bool {
-	return lag.CaughtUp && f.unfollowed == nil && !f.storiesLag
+	return lag.CaughtUp && f.unfollowed == nil && !f.guests.mayLag
 }
 
 type opsInput struct {
@@ -193,7 +194,7 @@ func classNames() string {
 func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Problem) {
 	q := status.Query{
 		Class: op.Class(in.Class), VMID: in.VMID, Identity: strings.ToLower(strings.TrimSpace(in.Identity)),
-		Person: strings.TrimSpace(in.Person), Search: strings.TrimSpace(in.Search),
+		Person: strings.TrimSpace(in.Person), Search: bareSearch(in.Search),
 		// Recorded names have no surrounding spaces, but pasted names often do.
 		Node: strings.TrimSpace(in.Node), Signer: strings.TrimSpace(in.Signer), OpID: strings.TrimSpace(in.OpID),
 		KeepsOnce: in.KeepsOnce, EverFailed: in.EverFailed,
@@ -213,11 +214,11 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 	}
 	a.filterByState(ctx, &q, in.State)
 
-	q.Name = strings.TrimSpace(in.Guest)
+	q.Name = audit.BareGuest(in.Guest)
 	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
 		q.VMID, q.Name = vmid, ""
 	}
-	in.storiesLag, in.unfollowed = a.followRenames(ctx, &q)
+	in.guests, in.unfollowed = a.followRenames(ctx, &q)
 
 	var p *route.Problem
 	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {

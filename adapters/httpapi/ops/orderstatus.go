@@ -111,6 +111,10 @@ func (a *api) gapsOf(lag projections.Lag, in *Filter, lacksStatus bool) (gaps []
 		}
 		gaps = append(gaps, "Rows about guests that had other names, and approvals, may be missing: "+why+".")
 	}
+	if in.guests.mayLack {
+		gaps = append(gaps, "Rows about guests that only the gateway knows by this name may be missing. "+
+			"To find all such guests, run writ audit why NAME --verify.")
+	}
 	if lacksStatus && a.Orders != nil {
 		gaps = append(gaps, route.LacksStatus)
 	}

@@ -3,12 +3,14 @@ package ops
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -35,6 +37,51 @@ func destroyedOf(e *outside.Destroyed) Destroyed {
 		Target: TargetOf(e.Target), Name: e.Name, User: e.User, UPID: e.UPID, Outcome: string(e.Outcome()), Detail: e.String(),
 		Time: e.Time.UTC(), Found: e.At.UTC(), Replaced: e.Replaced, Failed: e.Failed, LostAttempt: e.IsLostAttempt(),
 	}
+}
+
+// These limit what one page spends on names. The other rows show the VMID.
+const (
+	maxNamed   = 25
+	namingTime = time.Second
+	// namingSpan is how far before a destroy the gateway's changes are searched. The service usually knows the names of older guests.
+	namingSpan = time.Hour
+)
+
+// nameDestroyed adds the names from their stories to the guests that the service had never listed before their destroy.
+func (a *api) nameDestroyed(ctx context.Context, items []ActivityItem) {
+	if a.FindGuests == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, namingTime)
+	defer cancel()
+
+	named := 0
+	for _, item := range items {
+		d := item.Outside
+		if d != nil && d.Name == "" && d.Target.Guest != nil && named < maxNamed {
+			d.Name = a.nameInStory(ctx, d)
+			named++
+		}
+	}
+}
+
+// nameInStory returns the name of a destroyed guest; empty if it is unknown.
+func (a *api) nameInStory(ctx context.Context, d *Destroyed) string {
+	vmid := d.Target.Guest.VMID
+	record, err := a.FindGuests(ctx, audit.GuestQuery{Guest: strconv.Itoa(vmid), Newest: recentGuests, Latest: true})
+	if err != nil {
+		return ""
+	}
+	a.addChanges(ctx, record, change.Query{VMID: vmid, From: d.Time.Add(-namingSpan), Until: d.Found})
+
+	// Times can't tell two guests apart within a second, so the report's own entry decides.
+	isReport := func(e audit.StoryEntry) bool { return e.At.Equal(d.Found) }
+	for _, s := range record.Stories() {
+		if slices.ContainsFunc(s.Entries, isReport) {
+			return s.Name
+		}
+	}
+	return ""
 }
 
 // activeLateCalls lists the late calls in the form of things that were destroyed outside writ, which older clients can show. Its cursor

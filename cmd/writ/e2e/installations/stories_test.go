@@ -50,6 +50,9 @@ func (w *world) judgeStories() {
 		}
 		w.judgeQuickStory(g, audited.Guests)
 		own := slices.DeleteFunc(audited.Guests, func(s story) bool { return !slices.ContainsFunc(s.Names, g.wasCalled) })
+		for _, s := range own {
+			w.judgeSearch(g, s)
+		}
 		w.detail("story of %s: %+v", g, own)
 		switch {
 		case len(own) == 0:

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // FindGuests returns the guests with these names or VMIDs, each once.
@@ -43,6 +44,7 @@ func (c *Client) FindGuests(ctx context.Context, names ...string) ([]op.Guest, e
 
 // FilterByGuest narrows the query of a list to the guests that have had a whole name or a VMID.
 func FilterByGuest(query url.Values, given string) {
+	given = audit.BareGuest(given)
 	if strings.Trim(given, "0123456789") != "" {
 		query.Set("guest", given)
 	} else if given != "" {
@@ -52,7 +54,7 @@ func FilterByGuest(query url.Values, given string) {
 
 // NoteSeveralGuests says so if the name or VMID in a list's query has belonged to several guests.
 func (c *Client) NoteSeveralGuests(ctx context.Context, w io.Writer, query url.Values) {
-	guest := cmp.Or(query.Get("guest"), query.Get("vmid"))
+	guest := audit.BareGuest(cmp.Or(query.Get("guest"), query.Get("vmid"), query.Get("search")))
 	var stories ops.Stories // the list is right without the note, and older services lack the route
 	if guest != "" && c.Get(ctx, "/v1/stories?limit=1&guest="+url.QueryEscape(guest), &stories) == nil && stories.Count > 1 {
 		fmt.Fprintf(w, "Note: %d different guests match %s. To tell them apart, run writ audit why %[2]s\n", stories.Count, guest)

@@ -53,7 +53,7 @@ it, and the story of the guest that it is named after.
 The exit code is 10 if something is wrong. With --json, it is 2 if a guest has several operations:
 the member candidates then lists them.`,
 		Args: console.OneArg("the id that lists show, a guest's name or VMID, or the name of a backup or disk"),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.auditWhy(cmd, &f, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.auditWhy(cmd, &f, audit.BareGuest(args[0])) },
 	}
 	f.register(cmd)
 	cmd.Flags().BoolVar(&f.verify, "verify", false, "for a guest: check the service's whole ledger, and tell every story")
