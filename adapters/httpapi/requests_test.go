@@ -59,6 +59,10 @@ func (d *fakeDesk) Keep(_ context.Context, by request.Caller, g op.Guest, reason
 	return d.called(fmt.Sprint("keep ", g.Type, " ", g.VMID), by)
 }
 
+func (d *fakeDesk) KeepGuestOf(ctx context.Context, by request.Caller, _ op.Nonce, g op.Guest, reason string) (request.Request, error) {
+	return d.Keep(ctx, by, g, reason)
+}
+
 func (d *fakeDesk) Get(_ context.Context, by request.Caller, n op.Nonce) (request.Request, error) {
 	return d.called("get "+n.Short(), by)
 }

@@ -1,6 +1,7 @@
 package bin
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -237,6 +238,14 @@ type (
 	// Vanished records that the guest no longer exists, although the stream has not released its order.
 	Vanished struct{ Header }
 )
+
+// GuestName returns what people call the kept guest. A repeated keep may go to another guest than the one that waited.
+func (e *Kept) GuestName(waited string) string {
+	if e.Identity.Type == "" {
+		return waited
+	}
+	return cmp.Or(e.Identity.Name, "a guest without a name")
+}
 
 // UncoveredText tells people which backup jobs no longer cover the kept guest; empty if all still do.
 func (e *MarksRemoved) UncoveredText() string {

@@ -43,6 +43,13 @@ func (i Identity) full() op.Identity {
 	}
 }
 
+// On returns the identity with the VMID of its stream.
+func (i Identity) On(vmid int) op.Identity {
+	id := i.full()
+	id.VMID = vmid
+	return id
+}
+
 func (i Identity) compare(now Identity) op.GuestComparison {
 	return op.CompareGuests(i.full(), now.full())
 }

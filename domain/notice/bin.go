@@ -146,11 +146,12 @@ func (w waitingTarget) entered(text string) Notice {
 // warning to a person who clicks Start.
 func OfKeepWithWarning(e *bin.Kept, r request.Request, d signedop.Document, warning string) *Notice {
 	byAgent := r.ByAgent && e.By == r.AskedBy
-	if e.Cause == bin.KeptByPerson && !byAgent && warning == "" {
+	if r.OrderStatus().KeepCameTooLate() || (e.Cause == bin.KeptByPerson && !byAgent && warning == "") {
 		return nil
 	}
 	n := &Notice{
-		ID: "bin-" + r.Nonce.Short() + "-kept", Kind: GuestRecycled, At: e.At, Title: nameOf(d) + " was kept, and won't be destroyed",
+		ID: "bin-" + r.Nonce.Short() + "-kept", Kind: GuestRecycled, At: e.At,
+		Title:   e.GuestName(nameOf(d)) + " was kept, and won't be destroyed",
 		Text:    reasonText(e.By, e.Reason) + "\nIf you still want it destroyed, make a new request.",
 		Details: requestDetails(r, d), Nonce: r.Nonce, view: "request/" + string(r.Nonce), alsoFor: Alarm,
 	}

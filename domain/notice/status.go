@@ -32,6 +32,8 @@ func (d *delivery) update(ctx context.Context, n Notice) (_ Notice, holds bool) 
 	switch {
 	case n.ofWait && (s.GuestKept() || s.ReplacedBy != ""):
 		return n, false
+	case n.Kind == GuestKept && s.KeepCameTooLate():
+		n.Title = request.TriedToKeep(s.EndedBy, s.Name)
 	case n.Kind == OpUnresolved && s.Phase != request.PhaseRunning: // the op has already ended, so no answer would follow
 		return n, false
 	case n.Kind == OpFailed && !s.IsOver():
@@ -77,7 +79,7 @@ func OfStep(e bin.Event, r request.Request, d signedop.Document) *Notice {
 	var n *Notice
 	switch e := e.(type) {
 	case *bin.Kept:
-		return ofEnd(GuestKept, r, d, at, w.name+" was kept", e.By, e.Reason)
+		return ofEnd(GuestKept, r, d, at, e.GuestName(w.name)+" was kept", e.By, e.Reason)
 	case *bin.Began:
 		if r.SetAside == "" || r.AtOnce {
 			return nil

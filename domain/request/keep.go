@@ -12,7 +12,8 @@ import (
 
 // Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its Wait
 // is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
-// since. If the guest doesn't wait, Keep declines the orders that could take its data, and returns one of them.
+// since, for the guest that has the VMID now. If the guest doesn't wait, Keep declines the orders that could take its data, and
+// returns one of them.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
 	s := &sweep{desk: d, by: by, vmid: guest.VMID, reason: cmp.Or(reason, NoReason), stopped: make(map[op.Nonce]bool)}
 	r, err := d.keep(ctx, s, guest)
@@ -120,7 +121,19 @@ func (d *Desk) keepWaiting(ctx context.Context, epoch uint64, by Caller, guest o
 			return Request{}, err
 		}
 	}
-	return d.showKept(ctx, h)
+	r, err := d.showKept(ctx, h)
+	if err != nil {
+		return r, err
+	}
+
+	// If this read fails, the keep is on record all the same. The caller can repeat it, and must not get the wrong guest's name.
+	if g, err = d.keeper.Load(ctx, g.Stream); err != nil {
+		return Request{}, err
+	}
+	if k := keepOfNextGuest(g); k != nil {
+		return answerForNextGuest(g, k), nil
+	}
+	return r, nil
 }
 
 // keepGuest keeps a guest for a caller, whichever order it has by then, and ends the requests that the keep bars. It returns that order.

@@ -121,6 +121,9 @@ func (e Observed) GuestFact() (f GuestFact, found bool) {
 // IsAboutAll reports whether the fact belongs to the story of every guest.
 func (f *GuestFact) IsAboutAll() bool { return f.Type == op.TypeRollbackAccepted }
 
+// IsKeepByVMID reports whether the fact is a keep of the guest that had the VMID then. That need not be the guest of its order.
+func (f *GuestFact) IsKeepByVMID() bool { return f.Type == bin.TypeKept && f.Identity != nil }
+
 func (f *GuestFact) readOp(ev op.Event) bool {
 	h := op.HeaderOf(ev)
 	f.At, f.Order, f.VMID = h.At, h.Nonce, h.Target.Owner()
@@ -203,6 +206,9 @@ func (f *GuestFact) readWait(ev bin.Event) bool {
 		f.Text = e.Reason
 	case *bin.Kept:
 		f.By, f.Text = bin.CallerOrNone(e.By), e.Reason
+		if e.Identity.Type != "" {
+			f.Identity, f.Name = new(e.Identity.On(f.VMID)), e.Identity.Name
+		}
 	case *bin.KeepCarried:
 		f.Order = ""
 		if e.Keep != nil {

@@ -48,11 +48,21 @@ type guestOrder struct {
 	approved []string
 	timeline request.Timeline
 	stopped  bool // its newest attempt has failed, or it is void
+
+	keeps   []*GuestFact // of its wait
+	hasLeft bool         // writ has found its guest after a keep, and ended the wait
 }
 
 // followOrder adds a fact of an order or a wait to its guest's story.
 func (t *storyBuilder) followOrder(f *GuestFact) {
 	o := t.orders[f.Order]
+	if f.IsKeepByVMID() {
+		if s := t.storyOfObserved(f, *f.Identity); o == nil || s != o.guest {
+			s.kept(&GuestFact{At: f.At, Position: f.Position, By: f.By, Text: f.Text})
+			return
+		}
+	}
+
 	if o == nil && f.Intent != nil {
 		o = t.ordered(f)
 	} else if o == nil { // its first event is damaged
@@ -99,6 +109,13 @@ func (t *storyBuilder) followOrder(f *GuestFact) {
 		s.add(f, "expired", "", "The request "+o.what()+" expired")
 	case bin.TypeVanished:
 		t.vanished(s, f)
+		o.retellFailedKeeps()
+	case bin.TypeKept:
+		o.keeps = append(o.keeps, f)
+		s.kept(f)
+	case bin.TypeMarksRemoved:
+		o.hasLeft = true
+		s.recordName(f.Name, f.At)
 	default:
 		s.followWait(f)
 	}
@@ -294,10 +311,6 @@ func (s *GuestStory) followWait(f *GuestFact) {
 		if s.Fate != FateUnknown {
 			s.become(FateWaiting, "has been stranded since "+toSecond(f.At)+", and stays until people decide")
 		}
-	case bin.TypeKept:
-		s.kept(f)
-	case bin.TypeMarksRemoved:
-		s.recordName(f.Name, f.At)
 	case bin.TypeDestroyed:
 		if s.Fate == FateWaiting { // it has waited for an op other than its destroy
 			s.become(FateExists, "")
@@ -339,4 +352,17 @@ func (s *GuestStory) kept(f *GuestFact) {
 	}
 	s.inBinSince = time.Time{}
 	s.become(FateKept, words)
+}
+
+// retellFailedKeeps corrects the entries of keeps that didn't save the guest. A keep goes on record before writ looks at the host.
+func (o *guestOrder) retellFailedKeeps() {
+	s := o.guest
+	if o.hasLeft || !s.IsGone() {
+		return
+	}
+
+	for _, f := range o.keeps {
+		s.Entries = slices.DeleteFunc(s.Entries, func(e StoryEntry) bool { return e.Kind == "kept" && e.Position == f.Position })
+		s.add(f, "late-no", f.By, because(request.TriedToKeep(f.By, s.name()), f.Text))
+	}
 }

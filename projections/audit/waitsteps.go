@@ -73,7 +73,7 @@ func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headl
 			case e.Type == bin.TypeUnchanged && wait[len(wait)-1].Event == e.Type:
 				wait = wait[:len(wait)-1] // show only the newest of the daily checks
 			}
-			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(guestWords(g, ev))))
+			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(stepWords(g, ev, events[i:]))))
 
 			own = own || strings.HasPrefix(string(g.Request), given)
 			if own {
@@ -92,6 +92,22 @@ var guestStates = map[bin.State]string{
 	bin.StateEntering: "is about to wait for its day", bin.StateWaiting: "is waiting for its day", bin.StateDue: "has reached its day",
 	bin.StateDestroying: "was released for its operation", bin.StateStranded: "stays until people decide",
 	bin.StateLeaving: "was kept, and still has its marks", bin.StateKept: "was kept", bin.StateGone: "no longer waits",
+}
+
+// stepWords is guestWords, unless the later events show that a keep came too late.
+func stepWords(g bin.Guest, ev bin.Event, later []eventstore.Recorded) string {
+	keep, isKeep := ev.(*bin.Kept)
+	if !isKeep || g.State != bin.StateLeaving {
+		return guestWords(g, ev)
+	}
+
+	end := slices.IndexFunc(later, func(e eventstore.Recorded) bool {
+		return string(e.Stream) == g.Stream && (e.Type == bin.TypeMarksRemoved || e.Type == bin.TypeVanished)
+	})
+	if end < 0 || later[end].Type != bin.TypeVanished {
+		return guestWords(g, ev)
+	}
+	return fmt.Sprintf("%s: %s.", request.TriedToKeep(bin.CallerOrNone(keep.By), g.Name()), keep.Reason)
 }
 
 // guestWords describes the event that has led to a guest's state.
@@ -127,6 +143,7 @@ func guestWords(g bin.Guest, ev bin.Event) string {
 	case *bin.Destroyed:
 		return fmt.Sprintf("The order of %s was carried out.", name)
 	case *bin.Kept:
+		name = e.GuestName(name)
 		if !bin.IsCaller(e.By) {
 			return fmt.Sprintf("The service kept %s, which bars every earlier writ: %s.", name, e.Reason)
 		}

@@ -189,6 +189,7 @@ type keepInput struct {
 	VMID int    `path:"vmid" minimum:"100" maximum:"999999999" doc:"The guest's number."`
 	Body struct {
 		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason. It is recorded for people and auditors."`
+		Order  string `json:"order,omitempty" pattern:"^[0-9a-f]{32,128}$" doc:"The nonce of the order whose guest you mean. If that guest is known to be gone, nothing is recorded or declined."`
 	}
 }
 
@@ -197,7 +198,7 @@ func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, err
 		by := keeper(ctx)
 		by.RecordOnly = in.RecordOnly()
 
-		r, err := a.desk.Keep(ctx, by, op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
+		r, err := a.keep(ctx, by, in)
 		if errors.Is(err, request.ErrNotFound) {
 			err = route.NewProblem(
 				http.StatusNotFound, route.NotFound,
@@ -206,4 +207,12 @@ func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, err
 		}
 		return r, err
 	})
+}
+
+func (a *api) keep(ctx context.Context, by request.Caller, in *keepInput) (request.Request, error) {
+	guest := op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}
+	if in.Body.Order == "" {
+		return a.desk.Keep(ctx, by, guest, in.Body.Reason)
+	}
+	return a.desk.KeepGuestOf(ctx, by, op.Nonce(in.Body.Order), guest, in.Body.Reason)
 }

@@ -19,6 +19,7 @@ type Desk interface {
 	Approve(ctx context.Context, by request.Caller, n op.Nonce, s request.Signature) (request.Request, error)
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
 	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)
+	KeepGuestOf(ctx context.Context, by request.Caller, order op.Nonce, guest op.Guest, reason string) (request.Request, error)
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	List(ctx context.Context, by request.Caller, q request.Query) (request.Page, error)
 	Obstacles(ctx context.Context, r request.Request) op.Obstacles

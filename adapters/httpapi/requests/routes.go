@@ -167,14 +167,14 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 			"If the guest doesn't wait, this declines the orders that could take its data, and returns one of them. " +
 			"Callers other than the requester need the scope void. It is safe to retry.",
 	}, map[int]string{
-		200: "The request that was the guest's order. " +
+		200: "The request that was the guest's order. If another guest has its VMID now, the response describes that guest. " +
 			"While wait.state is leaving, the guest still has the marks of the recycle bin.",
 	},
 		map[int]string{
 			403: "The caller isn't the requester and lacks the scope void.",
 			404: "The guest has never waited, or the caller may not see its request.",
 			409: "Too late: the operation has already begun.",
-			412: "The guest was destroyed outside writ.",
+			412: "The guest was destroyed outside writ, or the guest of the given order is gone.",
 		}, route.ScopeRequest, route.ScopeVoid), a.keepGuest)
 
 	huma.Register(a.API, a.Get(huma.Operation{

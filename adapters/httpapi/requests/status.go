@@ -61,7 +61,7 @@ func (r *OpRequest) Word() string {
 	case s.HasBegun(): // under another writ
 		return string(request.PhaseEnded)
 	default:
-		return s.Word()
+		return s.ShownWord()
 	}
 }
 

@@ -51,6 +51,9 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 	if keep, ok := e.(*bin.Kept); ok && w.newest != nil {
 		p.addNo(w.newest.Keep(keep))
 	}
+	if i, isListed := p.declined[short(w.guest.Request)]; isListed && rec.Type == bin.TypeVanished && w.guest.Left == nil {
+		p.Declined[i].Text += " That only tried to keep the guest, and didn't save it."
+	}
 	if !w.guest.State.Active() {
 		w.orders = nil
 	}

@@ -203,7 +203,9 @@ func StatusText(s *request.Status) string {
 	case s.WaitsFor != "":
 		line += ", and waiting for " + s.WaitsFor.What()
 	}
-	if s.EndedBy != "" {
+	if s.KeepCameTooLate() {
+		line = request.TriedToKeep(s.EndedBy, s.Name)
+	} else if s.EndedBy != "" {
 		line += " by " + s.EndedBy
 	}
 	line += settledText(s)

@@ -288,11 +288,13 @@ func endText(w io.Writer, r *requests.OpRequest, word string) {
 		requestedOpText(w, r)
 		return
 	}
-	by := ""
-	if r.EndedBy != "" {
-		by = " by " + r.EndedBy
+	end := word
+	if word == r.Word() && r.OrderStatus().KeepCameTooLate() {
+		end = request.TriedToKeep(r.EndedBy, r.Name)
+	} else if r.EndedBy != "" {
+		end += " by " + r.EndedBy
 	}
-	fmt.Fprintf(w, "%s%s: %s\n", word, by, console.Reason(r.Why, hasPersonsReason(r)))
+	fmt.Fprintf(w, "%s: %s\n", end, console.Reason(r.Why, hasPersonsReason(r)))
 	if s := r.OrderStatus(); s.MayHaveRun && r.Why != request.MayHaveRunDetail {
 		fmt.Fprintf(w, "  CAREFUL   %s\n", console.OneLine(s.Remedy))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 const (
@@ -249,7 +250,9 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 		}
 	default:
 		add(r.Why)
-		if s := r.OrderStatus(); s.EndedBy != "" {
+		if s := r.OrderStatus(); s.KeepCameTooLate() {
+			add(request.TriedToKeep(s.EndedBy, ""))
+		} else if s.EndedBy != "" {
 			add("it was " + s.Word() + " by " + s.EndedBy)
 		}
 		out.Next = s.whatWasDone(ctx, r)

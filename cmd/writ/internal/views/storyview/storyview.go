@@ -84,7 +84,7 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 8 }
+func (View) Format() int { return 9 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
@@ -97,7 +97,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 
 	var o order
-	if found && f.Order != "" && f.Intent == nil {
+	if found && f.Order != "" && f.Intent == nil && !f.IsKeepByVMID() {
 		o, err = projections.Row[order](ctx, view, orderKey(f.Order))
 		f.VMID = o.Chapter.VMID
 	}
@@ -170,7 +170,7 @@ func (h *head) endsBefore(f *audit.GuestFact) bool {
 	case f.Outside != nil:
 		return f.Outside.Target.Guest != nil && f.Outside.Time.After(h.GoneAt)
 	}
-	return f.Type == client.TypeMadeGuest || f.Type == bin.TypeKeepCarried
+	return f.Type == client.TypeMadeGuest || f.Type == bin.TypeKeepCarried || f.IsKeepByVMID()
 }
 
 func (h *head) follow(f *audit.GuestFact, o order) {
