@@ -166,10 +166,10 @@ function contextFor(signal) {
     get: (path, options) => api.get(path, { signal, ...options }),
     post: (path, body, options) => api.post(path, body, { signal, ...options }),
     remove: (path, options) => api.remove(path, { signal, ...options }),
-    follow: look => follow(() => {
+    follow: (look, options) => follow(() => {
       watchForBin(look, signal);
       return look();
-    }, signal, lost),
+    }, signal, lost, options),
     title: text => { if (!signal.aborted) document.title = text ? `${text} · writ` : 'writ'; },
     say: text => { document.getElementById('said').textContent = text; },
     go: address => { location.hash = address; },

@@ -18,6 +18,7 @@ import { fullStop, guestState, guestWhy, noReason, targetText } from './words.js
  * @property {Order} [kept] the service's answer
  * @property {string} [failure] why there is none
  * @property {boolean} [isUndecided] the keep may be on record in spite of the failure
+ * @property {boolean} [isGone] the service knows that the row's guest is gone
  * @property {string} [fateOfRow] set if the answer is about another stay in the recycle bin than the row's
  */
 
@@ -43,7 +44,7 @@ const nameOf = g => targetText({ class: g.class, target: g.target, name: g.name 
  * subjectOf returns the guest that the service has kept.
  * @param {Result} result
  */
-const subjectOf = ({ g, kept, fateOfRow }) => fateOfRow && kept ? kept : g;
+const subjectOf = ({ g, kept, fateOfRow }) => kept && (fateOfRow || kept.wait) ? kept : g;
 
 /**
  * resultText says what became of a guest. `plain` is true if that needs no more words than “kept”.

@@ -17,8 +17,8 @@ let cursor = ''; // how far the record was when it was last asked
 
 // follow calls look now, and again whenever the record has changed, until signal ends it. It
 // returns after the first look, or throws its error. look returns whether anything is in progress.
-// lost gets later errors, and null whenever the view is known to be current.
-export async function follow(look, signal, lost) {
+// lost gets later errors, and null whenever the view is known to be current. With `gateway`, changes that pass the gateway count too.
+export async function follow(look, signal, lost, { gateway = false } = {}) {
   let seen, took, moves = await timed();
   lost(null);
   keepLooking();
@@ -35,7 +35,7 @@ export async function follow(look, signal, lost) {
     for (let failures = 0; !signal.aborted;) {
       try {
         // After a failure it looks at once, so that a warning disappears with its cause.
-        const changed = failures > 0 || await change(moves ? moving : calm, signal, () => lost(null));
+        const changed = failures > 0 || await change(moves ? moving : calm, signal, () => lost(null), gateway);
         const due = changed || Date.now() - seen >= (moves ? moving : calm);
         if (signal.aborted || document.hidden || !due) continue;
         // On a busy service a view is drawn each second, and no more often.
@@ -59,7 +59,7 @@ export async function follow(look, signal, lost) {
 
 // change waits until the record has changed, but no longer than most. A hidden page sends no
 // requests, and becoming visible counts as a change. It calls `answered` if the service has answered.
-async function change(most, signal, answered) {
+async function change(most, signal, answered, gateway) {
   if (document.hidden) {
     await new Promise(resolve => {
       document.addEventListener('visibilitychange', resolve, { once: true });
@@ -74,7 +74,7 @@ async function change(most, signal, answered) {
   signal.addEventListener('abort', stop, { signal: wait.signal });
   try {
     const before = cursor;
-    const path = `/v1/changes${cursor && `?after=${encodeURIComponent(cursor)}`}`;
+    const path = `/v1/changes?${new URLSearchParams({ ...cursor && { after: cursor }, ...gateway && { gateway } })}`;
     const answer = await get(path, { signal: wait.signal, usual: longestPoll });
     answered();
     cursor = answer.cursor;

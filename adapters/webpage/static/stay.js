@@ -103,11 +103,11 @@ export function keeper({ get, session, signal }, draw, look) {
   async function keepOne(g, post) {
     try {
       const { type, vmid } = g.target.guest;
-      return { g, kept: await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason }) };
+      return { g, kept: await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason, order: g.nonce }) };
     } catch (problem) {
       const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
       const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
-      return { g, failure: `${targetText(g)}: ${textOf(problem, g.name)}${again}`, isUndecided: undecided };
+      return { g, failure: `${targetText(g)}: ${textOf(problem, g.name)}${again}`, isUndecided: undecided, isGone: problem.status === 412 };
     }
   }
 
@@ -123,7 +123,8 @@ export function keeper({ get, session, signal }, draw, look) {
     const post = insisting(say);
     const results = await callEach(guests, g => keepOne(g, post));
 
-    const isNew = g => !guests.some(known => known.target.guest.vmid === g.target.guest.vmid);
+    // The keep of a guest that is gone hasn't reached the next one with its number.
+    const isNew = g => !results.some(({ g: known, isGone }) => isGone ? known.nonce === g.nonce : known.target.guest.vmid === g.target.guest.vmid);
     const more = (await findMore?.() ?? []).filter(isNew);
     results.push(...await callEach(more, g => keepOne(g, post)));
     await callEach(results, addFateOfRow);

@@ -74,6 +74,7 @@ export function newsText(op, unknown = false) {
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
   if (isBlocked(op)) return `${sentence(targetText({ ...op, name: nameNow(op.detail) ?? op.name }))} was spared`;
   if (isKept(op)) return `${sentence(targetText(op))} was kept`;
+  if (endOf(op) === ends.triedToKeep) return `${op.status.ended_by ?? 'writ'} tried to keep ${targetText(op)}, but it was gone`;
   if (isRetried(op)) return `${what} was not ${how} yet`;
   return {
     succeeded: `${what} was ${how}`,
@@ -87,6 +88,7 @@ export function newsText(op, unknown = false) {
 // How an order that never ran has ended, by its status. These speak of the request: another one can still destroy the target.
 const ends = {
   kept: { word: 'Kept' },
+  triedToKeep: { word: 'Gone' },
   declined: { word: 'Declined', news: 'the request was declined' },
   replaced: { word: 'Replaced', news: 'the request was replaced' },
   expired: { word: 'Expired', news: 'the request expired' },
@@ -99,7 +101,8 @@ const ends = {
 // statusWord returns a status in one word: its outcome, or else its phase.
 export const statusWord = status => status?.outcome ?? status?.phase;
 
-const endOf = ({ status }) => ends[statusWord(status)] ?? { word: 'Ended', news: 'the request has ended' };
+const endOf = ({ status }) => status?.outcome === 'kept' && status.guest === 'gone' ? ends.triedToKeep
+  : ends[statusWord(status)] ?? { word: 'Ended', news: 'the request has ended' };
 
 // isKept reports whether an order ended because its guest was kept.
 export const isKept = op => endOf(op) === ends.kept;

@@ -25,6 +25,7 @@ const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done'
 const kinds = { '': 'Everything', operation: 'Operations', change: 'Other changes' };
 
 const atOnce = 100, most = 500; // items on a page of the list
+const mostGuests = 10; // that had the same name or number, and get a link
 
 export async function show(place, [wanted = '', outcome = '', person = '', span = 'month', kind = ''], context) {
   const { get } = context;
@@ -32,21 +33,22 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   const filters = () => ({ search: wanted, person, from: span === 'all' ? '' : midnight(daysOf[span] ?? 30) });
   const ask = (path, filters) =>
     get(`${path}?keeps_once=true&${new URLSearchParams(Object.entries(filters).filter(([, value]) => value))}`);
-  let items = [], more, counts, chartOf, inBin, recorded = false, lags = false, gaps = [], bypassed = false;
+  let items = [], namesakes, more, counts, chartOf, inBin, recorded = false, lags = false, gaps = [], bypassed = false;
   let typed = wanted; // a filter also applies what is in the search field
   // Readers who come back to this list see as much of it as before.
   let wants = history.state?.wants ?? atOnce;
 
-  await context.follow(look);
+  await context.follow(look, { gateway: true });
 
   async function look() {
     const plain = !wanted && !person && span === 'month', lately = ask('/v1/ops/counts', { from: midnight(30) });
-    const [list, matching, all, bin, outside] = await Promise.all([
+    const [list, matching, all, bin, outside, stories] = await Promise.all([
       read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin'),
       !recorded && ask('/v1/activity', { ...filters(), outcome: 'bypassed', limit: 1 }),
+      wanted && get(`/v1/stories?limit=${mostGuests}&guest=${encodeURIComponent(wanted)}`).catch(() => undefined), // the list works without
     ]);
     bypassed = outside && outside.items.length > 0;
-    [items, counts, chartOf, inBin] = [list, matching, all, bin?.guests.length ?? 0];
+    [items, counts, chartOf, inBin, namesakes] = [list, matching, all, bin?.guests.length ?? 0, stories];
     draw();
     return lags || items.some(i => (i.op ?? i.change)?.outcome === 'running');
   }
@@ -130,6 +132,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
                 counted(name) && number(sum(counts.groups, has(name)), counts.complete)))),
           inBin > 0 && element('p', { key: 'bin', class: 'more' },
             element('a', { href: '#/bin' }, `${countText(inBin, 'guest is', 'guests are')} in the recycle bin`))),
+        namesakes?.count > 1 && namesakesNote(namesakes, wanted),
         items.length > 0 ? table(items)
           : element('p', { key: 'none' }, 'Nothing matches. ',
             span !== 'all' && element('a', { href: go({ span: 'all' }) }, 'Look at any time')),
@@ -147,6 +150,42 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       context.go(/^[0-9a-f]{32,128}$/.test(text) ? `#/op/${text}` : go({ wanted: text }));
     }
   }
+}
+
+/** @typedef {{vmid: number, type?: string, name?: string, orders: string[], gone_at?: string}} Story */
+
+/**
+ * storyAddress returns the address of a guest's story. The id of one of its orders, or a time in its life, tells it from the other
+ * guests with its number.
+ * @param {number} vmid
+ * @param {string} [orderOrTime]
+ */
+const storyAddress = (vmid, orderOrTime) => ['#/guest', vmid, orderOrTime].filter(Boolean).join('/');
+
+/** @param {{vmid: number, type?: string}} guest */
+const vmidText = ({ vmid, type }) => `${{ qemu: 'VM', lxc: 'CT' }[type] ?? 'Guest'}\u00a0${vmid}`;
+
+/**
+ * vmidOf begins a row's second line with its guest's number. The title of a row without a name already has that.
+ * @param {string | undefined} name
+ * @param {{vmid: number, type?: string} | undefined} guest
+ */
+const vmidOf = (name, guest) => name && guest && element('b', {}, vmidText(guest), ' ');
+
+/**
+ * namesakesNote says that the rows are about different guests, and links to their stories.
+ * @param {{count: number, guests: Story[]}} stories
+ * @param {string} wanted
+ */
+function namesakesNote({ count, guests }, wanted) {
+  const link = (/** @type {Story} */ s) => element('p', {},
+    element('a', { href: storyAddress(s.vmid, s.orders[0] ?? s.gone_at) }, s.name ? `${s.name} (${vmidText(s)})` : vmidText(s)),
+    s.gone_at && [', gone by ', time(s.gone_at, 'within')]);
+
+  return element('section', { class: 'note quiet', key: 'namesakes' }, icon('alert'), element('div', {},
+    element('h2', {}, `${countText(count, '', 'different guests')} match “${wanted}”`),
+    count > guests.length && element('p', {}, `These are the newest ${guests.length}.`),
+    guests.map(link)));
 }
 
 const number = (n, complete) => (complete || n > 0) && element('small', {}, n.toLocaleString('en'), !complete && '+');
@@ -193,9 +232,15 @@ const opRow = o => ({
     o.status?.settled_by && element('small', {}, `settled by ${listText(o.status.settled_by)}`),
   ],
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
-    element('small', {}, whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`)),
+    element('small', {}, vmidOf(o.name, o.target.guest), whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`)),
     o.attempt > 1 && element('small', {}, `This was attempt ${o.attempt}. The earlier ${o.attempt === 2 ? 'one' : 'ones'} failed.`)],
 });
+
+/** @param {string} path of a call */
+function guestIn(path) {
+  const [, type, vmid] = /^\/nodes\/[^/]+\/(qemu|lxc)\/(\d+)/.exec(path) ?? [];
+  return vmid ? { type, vmid: Number(vmid) } : undefined;
+}
 
 const changeRow = c => ({
   key: `change ${c.id}`,
@@ -205,7 +250,7 @@ const changeRow = c => ({
   what: c.count ? element('b', { class: 'what' }, changeText(c))
     : element('details', {},
       element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)),
-        element('small', {}, c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c))),
+        element('small', {}, vmidOf(c.name, guestIn(c.path)), c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c))),
       element('code', { class: 'command' }, callText(c)), element('small', {}, answerText(c), c.task && ` ${c.task}`)),
 });
 
@@ -223,8 +268,10 @@ const outsideRow = o => ({
   at: o.found,
   is: { word: o.late_call ? 'Late call' : o.upid ? 'Destroyed' : 'Missing', sign: 'alert', colour: o.lost_attempt ? 'look' : 'harm' },
   who: o.user,
-  what: [element('b', { class: 'what' }, named(`${o.name || capital(targetText(o))} ${outsideFate(o)}`, o)),
-    element('small', {}, outsideText(o), late(o) && [' ', time(o.time, 'moment'), '.'])],
+  what: [
+    element(o.target.guest ? 'a' : 'b', { class: 'what', href: o.target.guest && storyAddress(o.target.guest.vmid, o.time) },
+      named(`${o.name || capital(targetText(o))} ${outsideFate(o)}`, o)),
+    element('small', {}, vmidOf(o.name, o.target.guest), outsideText(o), late(o) && [' ', time(o.time, 'moment'), '.'])],
 });
 
 // chart shows how many operations began on each of the last 30 days, from the first day on.

@@ -34,7 +34,8 @@ export async function show(place, [number, id], context) {
     freeze = frozen;
     const all = stories.guests, newest = all.at(-1);
     const present = !now || (newest && isSame(newest, now)) ? newest : undefined;
-    const asked = all.find(s => s.orders.includes(order) || s.entries[0].at === order);
+    const asked = all.find(s => s.orders.includes(order) || s.entries[0].at === order) ??
+      (order?.includes('T') ? all.find(s => !s.gone_at || Date.parse(order) <= Date.parse(s.gone_at)) : undefined); // a time in its life
     story = asked ?? (order && stories.partial ? undefined : present);
     const isPresent = story === present && (asked || !order || !stories.partial), here = ({ target }) => isPresent && target.guest?.vmid === vmid;
     [guest, requests, stay, record] = [isPresent ? now : undefined, open.filter(here), guests.find(here), stories];

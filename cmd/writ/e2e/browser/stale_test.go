@@ -194,8 +194,11 @@ func TestActionsInAStaleTabSayWhatHappened(t *testing.T) {
 		s.removes(alice, 210, "new-shop")
 
 		bob.clicks("Keep it")
-		bob.sees("old-shop had already been destroyed", "new-shop was kept")
-		bob.seesNo("old-shop was kept")
+		bob.sees("old-shop: The guest is already gone, so nothing was kept", "new-shop")
+		bob.seesNo("was kept.")
+
+		bob.clicks("Keep it")
+		bob.sees("new-shop was kept")
 	})
 
 	s.part("destroy now, after a colleague", func(*testing.T) {

@@ -70,6 +70,7 @@ test('what becomes of an operation', () => {
   const stay = { ...destroy, state: 'voided', set_aside: '1f2e3d4c5b6a79880716253443526170' };
   for (const [how, news, word] of [
     [{ status: { outcome: 'kept' } }, 'web-3 was kept', 'Kept'],
+    [{ status: { outcome: 'kept', guest: 'gone', ended_by: 'bob' } }, 'bob tried to keep web-3, but it was gone', 'Gone'],
     [{ status: { outcome: 'declined' } }, 'Destroy web-3: the request was declined', 'Declined'],
     [{ status: { outcome: 'replaced' } }, 'Destroy web-3: the request was replaced', 'Replaced'],
     [{ status: { phase: 'stranded' } }, 'Destroy web-3: the request can’t run any more', 'Stranded'],
