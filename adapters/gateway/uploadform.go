@@ -33,11 +33,12 @@ func (g *Gateway) admitUpload(w http.ResponseWriter, r *http.Request, c call.Cal
 	}
 
 	// The host finds the parts of a form with patterns, in as much of the body as has arrived. So it may read an odd form differently,
-	// but it prefers the address to any form.
+	// but it prefers the address to any form. A name in the address is replaced too, because the host's pattern for folders stops at a
+	// line break.
 	if content := judged.Params.Get("content"); content != "" && !c.Params.Has("content") {
 		setParam(r, judged, "content="+content)
 	}
-	if name := judged.Params.Get("filename"); name != "" && !c.Params.Has("filename") {
+	if name := judged.Params.Get("filename"); name != "" {
 		setParam(r, judged, "filename="+storedName(name))
 	}
 	return true

@@ -141,6 +141,7 @@ func TestUploadIsJudgedByNameThatHostUses(t *testing.T) {
 			{"?filename=b%C3%BCro.iso", "iso", `filename="free.iso"`, false},
 			{"?content=iso", "vztmpl", `filename="b_ro.iso"`, false},
 			{"?filename=free.iso", "iso", `filename="b_ro.iso"`, true},
+			{"?filename=b%0A/ro.iso", "iso", `filename="free.iso"`, true},
 			{"", "iso", `filename="früh.iso"; filename*=UTF-8''b_ro.iso`, true},
 		} {
 			form := "--b\r\nContent-Disposition: form-data; name=\"content\"\r\n\r\n" + c.content + "\r\n" +
@@ -156,7 +157,8 @@ func TestUploadIsJudgedByNameThatHostUses(t *testing.T) {
 			}
 		}
 
-		if got, want := strings.Join(queries, " "), "filename=free.iso&content=iso content=iso&filename=fr_h.iso"; got != want {
+		const want = "content=iso&filename=free.iso content=iso&filename=ro.iso content=iso&filename=fr_h.iso"
+		if got := strings.Join(queries, " "); got != want {
 			t.Errorf("the host got the queries %q, want what was judged: %q", got, want)
 		}
 	})
