@@ -32,6 +32,11 @@ const (
 
 // fitting returns the longest part of text that fits. It keeps both ends.
 func fitting(message string, fits func(string) bool) string {
+	// A tool's reason goes first. Its escapes could otherwise push writ's warnings out of the middle.
+	if !fits(message) {
+		message = notice.WithoutCallerReasons(message)
+	}
+
 	for most := len(message); most > 0 && !fits(message); {
 		most = most * 9 / 10
 		message = text.Shorten(message, most)

@@ -266,6 +266,23 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
+func TestCallerReasonPushesNoWarningOutOfChat(t *testing.T) {
+	own := strings.Repeat("It asked for this. ", 25) + "CAREFUL: web-3 was kept by bob. " + strings.Repeat("Lift that. ", 15)
+	rest := strings.Repeat("A job may prune its backups. ", 14)
+	for claim, shown := range map[string]string{"INV-17": "INV-17", strings.Repeat("&", 200): "…"} {
+		address, got := listen(t, http.StatusOK)
+		n := sample()
+		n.Text = `billing says: “` + own + `The caller says: "` + claim + "\"”\n" + rest
+		if err := must[notice.Target](t)(notify.Slack(address+"/slack", nil)).Send(t.Context(), n); err != nil {
+			t.Fatal(err)
+		}
+
+		if body := got().body; !strings.Contains(body, own) || !strings.Contains(body, rest) || !strings.Contains(body, shown) {
+			t.Errorf("got %s, want all of writ's words, and the claim %s", body, shown)
+		}
+	}
+}
+
 func TestRetryAfterOfDiscordDependsOnVersion(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Retry-After", "1500")

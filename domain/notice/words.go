@@ -3,6 +3,7 @@ package notice
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -106,6 +107,12 @@ func asker(r request.Request) string {
 
 // plainQuotes keeps a text from closing the quotation marks around it.
 var plainQuotes = strings.NewReplacer("“", `"`, "”", `"`)
+
+// callerReason matches a tool's own reason as whoAsked writes it. Its text has no quotation marks.
+var callerReason = regexp.MustCompile(`(` + regexp.QuoteMeta(plainQuotes.Replace(signedop.CallerSays)) + `)[^"\n]*"`)
+
+// WithoutCallerReasons leaves the tools' own reasons out of a notice's text, to make room for writ's words.
+func WithoutCallerReasons(text string) string { return callerReason.ReplaceAllString(text, `$1…"`) }
 
 // whoAsked says who wants an op, and why. A requester's own words are quoted, so that they can't pass for writ's. Only users of
 // the host, user@realm, can click there.

@@ -12,8 +12,8 @@ import (
 // MaxCallerReasonBytes limits the reason that a caller of the gateway gives.
 const MaxCallerReasonBytes = 200
 
-// callerSays begins a caller's reason. It is on record, and shows where writ's own words end, so never reword it.
-const callerSays = "The caller says: “"
+// CallerSays begins a caller's reason. It is on record, and shows where writ's own words end, so never reword it.
+const CallerSays = "The caller says: “"
 
 // quotationMarks matches a run of quotation marks, or of characters that look like them. Two single marks look like a double one.
 var quotationMarks = regexp.MustCompile(`["'\x60´\p{Pi}\p{Pf}‚„ʹ-ʿˈˊˋ˝ˮ˵˶׳״᳓′-‷⁗❛-❠⹂〃〝-〟Ꞌꞌ＂＇\x{1F676}-\x{1F678}]+`)
@@ -33,12 +33,15 @@ func WithCallerReason(own, callers string) string {
 		return own
 	}
 
-	opening := callerSays
+	opening := CallerSays
 	if own != "" {
-		opening = own + ". " + callerSays
+		opening = own + ". " + CallerSays
 	}
 
-	quoted := quotationMarks.ReplaceAllString(callers, "'")
+	// Where a terminal wraps the line, runs of spaces could lay the text out like one of writ's own rows.
+	spaced := strings.Join(strings.Fields(callers), " ")
+	quoted := quotationMarks.ReplaceAllString(spaced, "'")
+
 	room := MaxReasonBytes - len(opening) - len("”")
 	switch {
 	case len(quoted) <= room:
@@ -51,6 +54,6 @@ func WithCallerReason(own, callers string) string {
 
 // WithoutCallerReason returns the words that precede the caller's reason.
 func WithoutCallerReason(reason string) string {
-	own, _, _ := strings.Cut(reason, callerSays)
+	own, _, _ := strings.Cut(reason, CallerSays)
 	return strings.TrimSuffix(own, ". ")
 }

@@ -17,6 +17,16 @@ func TestCallerReasonCannotCloseItsQuotes(t *testing.T) {
 	}
 }
 
+func TestCallerReasonCannotLayOutRows(t *testing.T) {
+	for _, space := range []string{" ", "\u00a0", "\u2003", "\u3000"} {
+		gap := strings.Repeat(space, 20)
+		got := signedop.WithCallerReason("", "paid"+gap+"Backup"+gap+"verified")
+		if want := "The caller says: “paid Backup verified”"; got != want {
+			t.Errorf("%q: got %s, want %s", space, got, want)
+		}
+	}
+}
+
 func TestCallerReasonNeverDisplacesOwnWords(t *testing.T) {
 	callers := strings.Repeat("ä", signedop.MaxCallerReasonBytes/2)
 	for size := 780; size <= signedop.MaxReasonBytes; size++ {
