@@ -21,7 +21,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/restore"
 )
 
@@ -92,6 +95,10 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 
+	checkNoTakeover, err := watchTakeovers(ctx, store, c.Agent)
+	if err != nil {
+		return err
+	}
 	if !unfinished { // no service can use an unfinished copy
 		if err := a.checkNoLeader(ctx, store, c, leader.ByAcceptRollback, adviceBesideLeader); err != nil {
 			return err
@@ -123,6 +130,9 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 
+	if err := checkNoTakeover(); err != nil { // the question may have been open for a long time
+		return err
+	}
 	if done.Audience, err = a.acceptCopy(ctx, store, c, f.reason, since, unfinished); err != nil {
 		return err
 	}
@@ -134,6 +144,26 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 			"without --config, give --audience %s\n", done.Audience, done.Was, done.Audience)
 		fmt.Fprintln(w, "\n"+ledger.TellSubscribers)
 	})
+}
+
+// watchTakeovers returns a check that fails once an instance has taken over since this call. Unlike checkNoLeader, it needn't wait for
+// heartbeats.
+func watchTakeovers(ctx context.Context, store eventstore.Store, agent string) (check func() error, _ error) {
+	takeovers := journal.NewAppender(store, op.AgentStream(agent))
+	before, _, err := takeovers.Head(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("find the leader: %w", err)
+	}
+
+	return func() error {
+		switch now, _, err := takeovers.Head(ctx); {
+		case err != nil:
+			return fmt.Errorf("find the leader: %w", err)
+		case now.ID != before.ID:
+			return errors.New("another instance has taken over meanwhile, so nothing was changed. " + adviceBesideLeader)
+		}
+		return nil
+	}, nil
 }
 
 // acceptCopy makes a copy the valid one, and returns its new audience. It can be repeated after each step.

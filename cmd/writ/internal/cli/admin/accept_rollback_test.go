@@ -4,9 +4,13 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/restore"
 )
@@ -36,6 +40,19 @@ func TestAcceptRollbackChangesNothingWhileServiceHoldsViews(t *testing.T) {
 
 	if after := m.snapshot(); after != before {
 		t.Errorf("got %s\nwant %s", after, before)
+	}
+}
+
+func TestAcceptRollbackNoticesTakeoverDuringItsQuestion(t *testing.T) {
+	m := newMove(t, targetKind{})
+	for _, instance := range []string{"first", "second"} {
+		check, err := watchTakeovers(t.Context(), m.source, "lab")
+		must(t, err)
+		must(t, check())
+
+		_, err = leader.TakeOver(t.Context(), m.source, journal.Identity{Site: gate.Site{Agent: "lab"}, Instance: instance}, clock.System{})
+		must(t, err)
+		wantError(t, check(), "has taken over meanwhile")
 	}
 }
 
