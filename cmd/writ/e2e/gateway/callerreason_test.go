@@ -117,6 +117,49 @@ func TestFirstCallerReasonSurvivesRepeatsAndRestart(t *testing.T) {
 	})
 }
 
+func TestEachAnswerToHostCallNamesItsOrder(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		const path = "/nodes/pve1/qemu/911/config?protection=0"
+		w := newCallSite(t)
+		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
+		w.Start()
+
+		_, order := callWithReason(w, "PUT", path, "INV-17")
+		if a, same := callWithReason(w, "PUT", path, "INV-18"); !strings.Contains(a.Status, "waits for approval") || same != order {
+			t.Fatalf("got %+v for order %q, want that %q waits", a, same, order)
+		}
+
+		w.Sign(w.Requests()[0])
+		if a, same := callWithReason(w, "PUT", path, "INV-19"); !strings.HasPrefix(a.Status, "200") || same != order {
+			t.Errorf("got %+v for order %q, want that %q has run", a, same, order)
+		}
+		if got := reasonOfOrder(w, order); !strings.HasSuffix(got, "“INV-17”") {
+			t.Errorf("got the reason %q", got)
+		}
+	})
+}
+
+func TestStopOfForcedRemovalHasItsCallerReason(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewRecyclingWorld(t)
+		runContainer(w)
+		callWithReason(w, "DELETE", forced300, "INV-17")
+		clocktest.Pass(time.Minute)
+
+		open := w.Requests()
+		if len(open) != 2 {
+			t.Fatalf("got %d requests, want a stop and a removal", len(open))
+		}
+		for _, r := range open {
+			if got := reasonOfOrder(w, string(r.Nonce)); !strings.HasSuffix(got, "“INV-17”") {
+				t.Errorf("%s: got the reason %q", r.Plan.Class, got)
+			}
+		}
+	})
+}
+
 func TestOnlyNewOrdersRefuseBadCallerReason(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
