@@ -23,6 +23,7 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	s := in.subject()
 	in.addWait(&s)
 	in.addNo(&s)
+	s.Failure = lastFailure(&in.Op)
 
 	switch o := &in.Op; {
 	case o.State.InFlight():
@@ -219,6 +220,9 @@ func (in *Streams) subject() Status {
 		if in.Writ != nil {
 			doc := in.Writ.UnverifiedDocument()
 			s.RequestedBy, s.Name, s.Reason = doc.RequestedBy, doc.Expect.Name, doc.Reason
+		}
+		if in.Writ != nil && e.Standing == nil {
+			s.SubmittedBy = bin.CallerOrNone(e.SubmittedBy)
 		}
 	} else if e.PayloadSHA256 != in.Request.Made.DocumentSHA256 {
 		s.Name = ""

@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -160,8 +159,8 @@ func (r *row) follow(rec projections.Event) {
 		r.involveSettlers(e.Resolution)
 		r.Kind = e.Kind
 		r.Message = text.Clip(e.Message, maxMessage)
-		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && op.DecodeObstacles(e.Evidence.Reasons).Has(op.FieldExpect)
-		r.Recalled = e.Class == op.GuestSetAside && e.Reason == string(gate.NotPermitted)
+		failure := request.FailureOf(e)
+		r.Blocked, r.Recalled = failure.Differed, failure.Recalled
 	case *op.Voided:
 		r.Message, r.VoidedBy = text.Clip(e.Reason, maxMessage), bin.CallerOrNone(e.VoidedBy)
 	}
