@@ -25,6 +25,19 @@ func TestGuestsAreListed(t *testing.T) {
 	}
 }
 
+func TestStoragesOfANodeAreListed(t *testing.T) {
+	s := newSite(t)
+
+	got := s.do(get("/v1/storages?node=pve1"))
+	if want := `{"name":"on-pve1","content":["images"]}`; !strings.Contains(got.Body.String(), want) {
+		t.Errorf("got %d %s, want %s", got.Code, got.Body, want)
+	}
+	wantStatus(t, s.do(get("/v1/storages")), 422)
+
+	s.away = errors.New("no route to host")
+	wantStatus(t, s.do(get("/v1/storages?node=pve1")), 503)
+}
+
 func TestGuestDetailsOmitUnknownMembers(t *testing.T) {
 	var away error
 	s := newSite(t, func(c *httpapi.Config) {

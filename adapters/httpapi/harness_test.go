@@ -207,6 +207,9 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 				t.Error("a task's log was asked for")
 				return nil, nil
 			},
+			Storages: func(_ context.Context, node string) ([]ops.NodeStorage, error) {
+				return []ops.NodeStorage{{Name: "on-" + node, Content: []string{"images"}}}, s.away
+			},
 			PlanBackups: func(context.Context, int) (op.Plan, error) {
 				t.Error("a guest's backups were asked for")
 				return op.Plan{}, nil

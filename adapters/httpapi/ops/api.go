@@ -57,6 +57,8 @@ type Config struct {
 	Refusals func(ctx context.Context, q RefusalQuery) (RefusalList, error)
 	// Guests lists the host's guests; nil disables the route.
 	Guests func(ctx context.Context) ([]Guest, error)
+	// Storages lists the storages that are enabled for a node, by name; nil disables the route.
+	Storages func(ctx context.Context, node string) ([]NodeStorage, error)
 	// DescribeGuest reads a guest, and returns nil if there is none; nil disables the route.
 	DescribeGuest func(ctx context.Context, vmid int) (*GuestDetail, error)
 	// ReadGuest reads a guest wherever it is now; nil lists fences whether or not their guests still exist.
@@ -107,5 +109,6 @@ func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a.registerPlan()
 	a.registerBackups()
 	a.registerGuests()
+	a.registerStorages()
 	a.registerStories()
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -181,7 +183,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			},
 			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.of(storyview.View{})),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLogWithEnd, Warnings: h.requesterWarnings,
-			PlanBackups: s.Host.PlanBackups, BinDay: s.Desk.BinDay,
+			PlanBackups: s.Host.PlanBackups, BinDay: s.Desk.BinDay, Storages: h.storages,
 			ReadGuest: s.Host.ReadGuest, Refusals: refusalview.Reader(s.views.of(refusalview.View{})), OtherGateways: s.instances.otherGateways,
 		},
 		Record: record.Config{
@@ -239,6 +241,19 @@ func (h *httpServer) guests(ctx context.Context) ([]ops.Guest, error) {
 		all = append(all, shown)
 	}
 	return all, err
+}
+
+// storages lists the storages that people can choose on a node.
+func (h *httpServer) storages(ctx context.Context, node string) (enabled []ops.NodeStorage, _ error) {
+	all, err := h.service.Host.Storages(ctx)
+	for _, s := range all {
+		if s.On(node) && !bool(s.Disabled) {
+			enabled = append(enabled, ops.NodeStorage{Name: s.Name, Content: strings.Split(s.Content, ",")})
+		}
+	}
+
+	slices.SortFunc(enabled, func(a, b ops.NodeStorage) int { return strings.Compare(a.Name, b.Name) })
+	return enabled, err
 }
 
 // describeGuest describes a guest, or returns nil if no guest has the VMID.
