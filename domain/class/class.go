@@ -78,8 +78,8 @@ type Description struct {
 	Button, Verb string
 	// Headline is the op in one line, and Losses is what can't be restored. Signers read both, so benign
 	// classes have neither. Placeholders are {target}, {node}, {volume}, {pool}, {disk}, {snapshot},
-	// {archive}, {grace} (the time for a guest to shut down) and {volumes} (a line for each volume of the
-	// guest).
+	// {archive}, {grace} (the time for a guest to shut down), {unmounted} (that a directory keeps its files)
+	// and {volumes} (a line for each volume of the guest).
 	Headline string
 	Losses   []string
 }

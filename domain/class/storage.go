@@ -62,7 +62,7 @@ var poolWipe = Description{
 	Looks: []Look{{Object: "/storage", Privilege: "Datastore.Allocate", Why: "see all that lies on a pool", ForPlans: true}},
 	Order: "Wipe", Outcome: "wiped", Button: "Remove",
 	Headline: "WIPE {target}",
-	Losses:   []string{"everything on {pool} (exception: without cleanup_disks, a directory is only unmounted, and its files stay)"},
+	Losses:   []string{"everything on {pool}{unmounted}"},
 }
 
 func poolDelete(kind, task string, must map[string]string) Request {

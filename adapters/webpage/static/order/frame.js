@@ -72,7 +72,8 @@ function losses(signed, words, lost) {
   return element('div', { key: 'lost' },
     element('h3', { class: words.takes && 'lost' }, heading),
     element('ul', { class: 'things' },
-      disks.length > 0 && element('li', {}, `${count(disks.length, diskWord(signed))}${withSize(disks)}${diskNames(signed, disks)}`),
+      disks.length > 0 && element('li', {}, maySpareDisks(signed) && 'Each disk that the backup replaces, at most ',
+        `${count(disks.length, diskWord(signed))}${withSize(disks)}${diskNames(signed, disks)}`),
       [...rest, ...furtherLosses(signed, words, lost)].map(l => element('li', {}, capital(l)))),
     subject(signed, disks),
     waits && element('p', { class: 'undo' }, 'Undo until then: it waits in the recycle bin.'),
@@ -82,6 +83,9 @@ function losses(signed, words, lost) {
       element('ul', { class: 'things' }, words.instead.map(i => element('li', {}, capital(i)))),
     ]);
 }
+
+// A restore leaves a virtual machine those disks that its backup lacks. No signature covers which they are, so the frame can't name them.
+const maySpareDisks = signed => signed.class === 'restore-overwrite' && signed.target.guest.type === 'qemu';
 
 // Kinds of losses that `losses` counts, or that an order's own words cover.
 const counted = ['config', 'content', 'volume', 'snapshot', 'membership', 'acl'], purged = ['backup-job', 'ha', 'replication'];
@@ -130,8 +134,9 @@ export function lossOfAll(orders) {
     [disks.length, taking.some(({ signed }) => diskWord(signed) === 'volume') ? 'volume' : 'disk', allSigned && withSize(disks)],
     ...['snapshot', 'backup'].map(kind => [all.filter(i => i.kind === kind).length, kind]),
   ].filter(([n]) => n > 0).map(([n, one, more]) => count(n, one) + (more || ''));
+  const atMost = taking.some(({ signed }) => maySpareDisks(signed)) ? 'at most ' : '';
   const waits = taking.every(({ signed }) => signed.set_aside !== undefined && !signed.at_once);
-  return counts.length > 0 ? `Lost for good${waits ? ' after the recycle bin' : ''}: ${counts.join(', ')}` : '';
+  return counts.length > 0 ? `Lost for good${waits ? ' after the recycle bin' : ''}: ${atMost}${counts.join(', ')}` : '';
 }
 
 // shortList lists as many names as fit on a phone. The details have all of them.

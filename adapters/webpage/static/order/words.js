@@ -42,6 +42,8 @@ function named(order, name) {
   return {
     target: targetWords(order), node, volume, disk, snapshot, archive, pool: pool ? poolWords(pool) : '',
     grace: timeout ? `; it is given ${durationWords(timeout)} to shut down` : '',
+    unmounted: pool?.kind === 'directory' && !order.params.cleanup_disks
+      ? ' (exception: without cleanup_disks, a directory is only unmounted, and its files stay)' : '',
   }[name];
 }
 

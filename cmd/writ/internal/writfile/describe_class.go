@@ -59,16 +59,19 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 
 // words replaces the placeholders in the texts of a class.
 func words(d signedop.Document) *strings.Replacer {
-	pool, grace := "", ""
+	pool, unmounted, grace := "", "", ""
 	if d.Target.Pool != nil {
 		pool = d.Target.Pool.String()
+		if d.Target.Pool.Kind == op.Directory && !isTrue(d.Params.CleanupDisks) {
+			unmounted = " (exception: without cleanup_disks, a directory is only unmounted, and its files stay)"
+		}
 	}
 	if t := d.Params.Timeout; t != nil {
 		grace = "; it is given " + plainDuration(time.Duration(*t)*time.Second) + " to shut down"
 	}
 	return strings.NewReplacer(
 		"{target}", guestWords(d.Target, d.Expect.Name), "{node}", d.Target.Node, "{volume}", d.Target.Volume,
-		"{pool}", pool, "{disk}", d.Target.Disk,
+		"{pool}", pool, "{unmounted}", unmounted, "{disk}", d.Target.Disk,
 		"{snapshot}", d.Params.Snapshot, "{archive}", d.Params.Archive, "{grace}", grace,
 	)
 }
