@@ -230,6 +230,8 @@ func (w *world) writeConfig() error {
       - classes: [guest-destroy]
         on: {vmids: [200-299]}
         undo: 14d
+      - classes: [guest-shutdown]
+        on: {vmids: [100-299]}
   engineer:
     holders: [alice, bob, carol]
     quorum: 2
