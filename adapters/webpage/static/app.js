@@ -12,6 +12,8 @@
 //            get, post, remove   as in api.js, but they end with the view
 //            follow(look)   calls look, which asks and draws, now and after each change of the
 //                           record. look returns whether it shows something that is moving.
+//            look()         calls that function again, after its previous call has ended. A view never calls it directly.
+//            typed          an object for what the reader types. It survives Back and a reload.
 //            session        who is signed in: GET /v1/session
 //            title(text)    sets the browser's title
 //            say(text)      announces a change to screen readers
@@ -22,8 +24,8 @@
 
 import * as api from './api.js';
 import { element, renew } from './element.js';
-import { follow, pause } from './live.js';
-import { rememberPlace, returnToPlace } from './place.js';
+import { follow, inTurn, pause } from './live.js';
+import { rememberPlace, returnToPlace, typedAt } from './place.js';
 import { keepTrue, time } from './time.js';
 import * as now from './views/now.js';
 import * as activity from './views/activity.js';
@@ -58,7 +60,7 @@ let session;
 let former; // the session that this tab has lost, until the reader continues with another one
 let leave = new AbortController();
 let opened; // the name of the view
-let shown; // the visit and the <main> of the view, once it has opened
+let shown; // the visit, the <main> and the typed input of the view, once it has opened
 let currentAt; // when the view was last known to be current
 
 function setSession(now) {
@@ -67,7 +69,7 @@ function setSession(now) {
 }
 
 function leavePlace() {
-  if (shown) rememberPlace(shown.visit, shown.place);
+  if (shown) rememberPlace(shown.visit, shown.place, shown.typed);
 }
 
 async function route() {
@@ -85,9 +87,10 @@ async function route() {
   const [name, ...params] = location.hash.slice(2).split('/').map(decoded);
   const filtered = name === 'ops' && opened === name; // the same list with another filter
   opened = name;
+  const typed = typedAt(visit);
   for (let tries = 0; !signal.aborted; tries++) {
     const place = element('main', { id: 'main', tabindex: -1 });
-    const problem = await open(place, name, params, signal);
+    const problem = await open(place, name, params, { signal, typed });
     if (signal.aborted) return;
     const scroll = filtered ? scrollY : 0;
     const select = filtered && document.activeElement.closest('select')?.name;
@@ -97,7 +100,7 @@ async function route() {
     if (tries === 0) arrive(first, scroll, select);
     if (!problem) {
       if (known) returnToPlace(visit, place, signal);
-      shown = { visit, place };
+      shown = { visit, place, typed };
       return;
     }
     const permanent = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
@@ -108,7 +111,7 @@ async function route() {
 }
 
 // open shows a view, or why it can't be shown: then it returns the problem.
-async function open(place, name, params, signal) {
+async function open(place, name, params, { signal, typed }) {
   let present; // the browser's session, which may be another person's by now
   try {
     if (!exists(name, params)) throw Object.assign(new Error('There is no such page.'), { status: 404 });
@@ -119,7 +122,7 @@ async function open(place, name, params, signal) {
       setSession(present);
     }
     if (takeIDs.includes(name)) params = await withWholeIDs(name, params, signal);
-    await views[name].show(place, params, contextFor(signal));
+    await views[name].show(place, params, contextFor(signal, typed));
     return undefined;
   } catch (problem) {
     if (signal.aborted) return problem;
@@ -160,16 +163,21 @@ function decoded(text) {
   }
 }
 
-function contextFor(signal) {
+function contextFor(signal, typed = {}) {
+  let look;
   return {
-    signal, session,
+    signal, session, typed,
     get: (path, options) => api.get(path, { signal, ...options }),
     post: (path, body, options) => api.post(path, body, { signal, ...options }),
     remove: (path, options) => api.remove(path, { signal, ...options }),
-    follow: (look, options) => follow(() => {
-      watchForBin(look, signal);
-      return look();
-    }, signal, lost, options),
+    follow: (read, options) => {
+      look = inTurn(read);
+      return follow(() => {
+        watchForBin(look, signal);
+        return look();
+      }, signal, lost, options);
+    },
+    look: () => look(),
     title: text => { if (!signal.aborted) document.title = text ? `${text} · writ` : 'writ'; },
     say: text => { document.getElementById('said').textContent = text; },
     go: address => { location.hash = address; },
@@ -234,14 +242,14 @@ function frame(part) {
 }
 
 // showAudit says in the foot how the last audit went, if there was one since the service started.
-async function showAudit() {
+const showAudit = inTurn(async () => {
   const foot = document.getElementById('foot'), link = text => element('a', { href: '#/record' }, text);
   if (!foot.firstChild) renew(foot, link('Check the record'));
   const { at, sound } = await api.get('/v1/audit').catch(() => ({}));
   renew(foot, at
     ? element('span', {}, link(sound ? 'The record is sound' : 'The record is not sound'), ', checked ', time(at, 'within'))
     : link('Check the record'));
-}
+});
 
 function mark(link, current) {
   if (current) link.setAttribute('aria-current', 'page');

@@ -2,6 +2,9 @@
 
 import { element } from './element.js';
 
+// A confirmation can appear where the reader has just tapped. So it is disabled for as long as a double tap takes.
+export const doubleTap = 500; // ms
+
 /**
  * askFirst shows a question on top of the view, so that nothing below it moves.
  * @param {{question: string, more: any, field?: Element, yes?: string, isHarmless?: boolean}} about `more` is text and links
@@ -16,12 +19,15 @@ export function askFirst({ question, more, field, yes = 'Make the request', isHa
     dialog.close('yes');
   };
 
+  const confirm = element('button', { class: isHarmless ? 'first' : 'first harm', disabled: true }, yes);
+  setTimeout(() => confirm.removeAttribute('disabled'), doubleTap);
+
   dialog.append(element('form', { onsubmit: goOn },
     element('h2', {}, question),
     element('p', {}, more),
     field,
     element('div', { class: 'answers' },
-      element('button', { class: isHarmless ? 'first' : 'first harm' }, yes),
+      confirm,
       element('button', { type: 'button', autofocus: !isHarmless, onclick: goBack }, 'Back'))));
   document.body.append(dialog);
   dialog.showModal();

@@ -1,5 +1,6 @@
 // Saying no to requests. It needs no passkey, because nothing is lost by it.
 
+import { doubleTap } from './confirm.js';
 import { element } from './element.js';
 import { reasonField } from './reason.js';
 import { mayWithdraw } from './stay.js';
@@ -12,10 +13,21 @@ export const mayDecline = (request, role, session) => mayWithdraw(request, sessi
 // decliner makes the buttons with which a view approves or declines. `draw` shows the view. `decline` gets the reason, and returns
 // whether it is on record: otherwise the form stays. The parts of one view share a `draft`, which says whether the form is open.
 export function decliner(draw, decline, draft = {}) {
-  function ask(now) {
-    draft.isOpen = now;
+  let arming;
+
+  function ask(now, event) {
+    const isTap = now && event.detail > 0; // a key's click has no count
+    Object.assign(draft, { isOpen: now, isEarly: isTap });
     draw();
-    document.querySelector('.decline')?.focus(); // not the field: a phone's keyboard would cover the button
+    document.querySelector(isTap ? '.decline + button' : '.decline')?.focus(); // not the field: a phone's keyboard would cover the button
+
+    clearTimeout(arming);
+    if (isTap) arming = setTimeout(arm, doubleTap);
+  }
+
+  function arm() {
+    draft.isEarly = false;
+    draw();
   }
 
   async function submit(event) {
@@ -29,10 +41,11 @@ export function decliner(draw, decline, draft = {}) {
   // The result shows Decline next to `yes`. A click on it asks once more, because a request can't be reopened.
   return (yes, { label = 'Decline', busy }) => !draft.isOpen
     ? element('div', { class: 'answers', key: 'answers' }, yes,
-      element('button', { class: 'decline', type: 'button', key: 'decline', disabled: Boolean(busy), onclick: () => ask(true) }, label))
+      element('button', { class: 'decline', type: 'button', key: 'decline', disabled: Boolean(busy), onclick: event => ask(true, event) },
+        label))
     : element('form', { key: 'declining', onsubmit: submit },
       reasonField(draft, { label: 'Reason (optional)', required: false, isSigned: false }),
       element('div', { class: 'answers' },
-        element('button', { class: 'first decline', disabled: Boolean(busy) }, busy ? 'Declining…' : `${label} for good`),
+        element('button', { class: 'first decline', disabled: Boolean(busy) || draft.isEarly }, busy ? 'Declining…' : `${label} for good`),
         element('button', { type: 'button', disabled: Boolean(busy), onclick: () => ask(false) }, 'Back')));
 }

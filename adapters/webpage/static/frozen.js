@@ -7,7 +7,8 @@ import { reasonField } from './reason.js';
 
 /**
  * @typedef {{frozen: boolean, by?: string, reason?: string}} Freeze
- * @typedef {{get: (path: string) => Promise<any>, session: {scopes: string[]}, signal: AbortSignal}} Context
+ * @typedef {{get: (path: string) => Promise<any>, session: {scopes: string[]}, signal: AbortSignal,
+ *   look: () => Promise<unknown>}} Context
  */
 
 /**
@@ -45,9 +46,8 @@ export function effectOn(requests) {
  * freezer makes the button that starts a freeze. It needs no passkey, because a freeze destroys nothing.
  * @param {Context} context
  * @param {() => void} draw shows the view
- * @param {() => Promise<unknown>} look reads the view again
  */
-export function freezer({ session, signal }, draw, look) {
+export function freezer({ session, signal, look }, draw) {
   const draft = { reason: '' };
   let busy = false, said = '';
 
@@ -60,7 +60,8 @@ export function freezer({ session, signal }, draw, look) {
   async function freeze() {
     const agrees = await askFirst({
       question: 'Freeze writ?',
-      more: 'All standing orders and the recycle bin stop, until people sign the end of the freeze. Other requests still run once approved.',
+      more: 'Until people sign the end of the freeze, no standing order counts, and no guest is destroyed on its day. ' +
+        'A tool’s removals still enter the recycle bin, so stop the tool, too. Other requests still run once approved.',
       field: reasonField(draft, { isSigned: false }),
       yes: 'Freeze now',
       isHarmless: true,
@@ -72,7 +73,7 @@ export function freezer({ session, signal }, draw, look) {
     const problem = await insisting(say)('/v1/freeze', { reason: draft.reason.trim() }).then(() => undefined, error => error);
     busy = false;
     if (!problem) draft.reason = '';
-    say(problem ? `writ may not be frozen. ${textOf(problem)} Freezing twice is safe.` : 'writ is frozen.');
+    say(problem ? `The freeze isn’t confirmed. ${textOf(problem)} Freezing twice is safe.` : 'writ is frozen.');
 
     await look().catch(() => {}); // the view follows the record, and tries again
   }

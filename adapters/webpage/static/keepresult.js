@@ -3,22 +3,25 @@
 import { get } from './api.js';
 import { callEach } from './keepmany.js';
 import { pause } from './live.js';
-import { fullStop, guestState, guestWhy, noReason, targetText } from './words.js';
+import { toldOnce } from './once.js';
+import { withoutDialError } from './phrases.js';
+import { fullStop, guestState, guestWhy, listText, noReason, targetText } from './words.js';
 
 /**
- * @typedef {{state: string, why?: string, protected_until?: string}} Wait
+ * @typedef {{state: string, at?: string, why?: string, protected_until?: string}} Wait
  * @typedef {{class?: string, target: any, name?: string}} Named
  * @typedef {Named & {nonce: string, wait?: Wait, status?: any, stopped_orders?: number, stopped_rotations?: any[],
- *   stopped_tool?: {client: string, standing_orders: string[]}, isComing?: boolean}} Order
+ *   stopped_tool?: {client: string, standing_orders: string[]}, isComing?: boolean, stage?: string}} Order
  */
 
 /**
  * @typedef {object} Result
- * @property {Order} g the guest in the row
+ * @property {Order} g the guest in the row. A failure to find more guests has none
  * @property {Order} [kept] the service's answer
  * @property {string} [failure] why there is none
  * @property {boolean} [isUndecided] the keep may be on record in spite of the failure
  * @property {boolean} [isGone] the service knows that the row's guest is gone
+ * @property {boolean} [isLater] the guest arrived after the list that the reader saw
  * @property {string} [fateOfRow] set if the answer is about another stay in the recycle bin than the row's
  */
 
@@ -32,7 +35,8 @@ const followPause = 2_000; // ms
  */
 export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
   if (state === 'gone') return `${nameOf(g)} can’t be kept: it was destroyed outside writ, or by another operation.`;
-  const more = why.startsWith(reason) ? fullStop(why.slice(reason.length).replace(/^; /, '')) : guestWhy(state, why, g.name ?? '');
+  const remark = withoutDialError(why.slice(reason.length).replace(/^; /, ''));
+  const more = why.startsWith(reason) ? fullStop(remark) : guestWhy(state, why, g.name ?? '');
   const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
   return `${nameOf(g)} ${done}. ${more}`.trim();
 }
@@ -69,18 +73,57 @@ function resultText(result) {
  * isSpared reports whether the guest's removal was declined before it arrived.
  * @param {Result} result
  */
-const isSpared = ({ g, kept }) => Boolean(g.isComing && kept && !kept.wait);
+const isSpared = ({ g, kept }) => Boolean(kept && g.isComing && !kept.wait);
 
 /**
- * sparedText counts those guests. It is empty if there are none.
+ * isSafe reports whether the keep of a waiting guest is on record.
+ * @param {Result} result
+ */
+export const isSafe = ({ kept }) => ['leaving', 'kept'].includes(kept?.wait?.state ?? '');
+
+/**
+ * isOutdated reports whether a guest was removed again after its keep.
+ * @param {Result} result
+ * @param {Order[]} waiting the guests in the recycle bin
+ */
+export function isOutdated({ g, kept }, waiting) {
+  if (!kept) return false;
+
+  const keptAt = Date.parse(kept.status?.ended_at ?? kept.wait?.at);
+  return waiting.some(({ nonce, target, status }) =>
+    target.guest.vmid === g.target.guest.vmid && ![g.nonce, kept.nonce].includes(nonce) && Date.parse(status?.ordered_at) > keptAt);
+}
+
+/** @param {Result[]} results */
+const namesOf = results => listText(results.map(result => nameOf(subjectOf(result))));
+
+/**
+ * remarksOn names the guests that weren't in the recycle bin, and those that the reader hadn't seen.
+ * @param {Result[]} results
+ * @returns {string[]}
+ */
+function remarksOn(results) {
+  const declined = results.filter(r => isSpared(r) && r.g.stage === 'waiting');
+  const spared = results.filter(r => isSpared(r) && r.g.stage !== 'waiting');
+  const later = results.filter(r => r.isLater && r.kept);
+  const [guests, them] = spared.length === 1 ? ['1 guest', 'it'] : [`${spared.length} guests`, 'them'];
+
+  return [
+    declined.length > 0 && `The ${declined.length === 1 ? 'request' : 'requests'} to destroy ${namesOf(declined)} ` +
+      `${declined.length === 1 ? 'was' : 'were'} declined.`,
+    spared.length > 0 && `${guests} hadn’t arrived in the recycle bin, and won’t: ${namesOf(spared)}. ` +
+      `The tool can remove ${them} again, so stop it, or freeze writ.`,
+    later.length > 0 && `Keep all also covered ${namesOf(later)}, which the list didn’t show yet.`,
+  ].filter(remark => remark !== false);
+}
+
+/**
+ * textsOf says what became of some guests, and tells the same trouble once.
  * @param {Result[]} results
  */
-function sparedText(results) {
-  const spared = results.filter(isSpared).length;
-  if (spared === 0) return '';
-  return spared === 1
-    ? '1 guest hadn’t arrived in the recycle bin: it isn’t removed, but only a freeze protects it from the tool’s next call.'
-    : `${spared} guests hadn’t arrived in the recycle bin: they aren’t removed, but only a freeze protects them from the tool’s next call.`;
+function textsOf(results) {
+  const ofGuests = toldOnce(results.filter(r => r.g).map(r => ({ order: subjectOf(r), text: resultText(r).text })));
+  return [...ofGuests, ...results.filter(r => !r.g).map(r => r.failure)];
 }
 
 /**
@@ -90,25 +133,25 @@ function sparedText(results) {
  * @param {number} total
  */
 export function progressText(all, done, total) {
-  const results = all.filter(r => !isSpared(r));
+  const results = all.filter(r => !isSpared(r)), guests = results.filter(r => r.g);
   const safe = results.filter(r => r.kept?.wait), others = results.filter(r => !r.kept?.wait);
-  const who = results.length === 1 ? `${nameOf(subjectOf(results[0]))} is` : `${safe.length} of ${results.length} guests are`;
+  const who = guests.length === 1 ? `${nameOf(subjectOf(guests[0]))} is` : `${safe.length} of ${guests.length} guests are`;
   const count = total > 1 ? `: ${done} of ${total} are done` : '';
   const fates = safe.map(r => r.fateOfRow ?? '').join('');
   const removing = `writ is removing the marks of the recycle bin${count}.`;
-  return [`${fates}${who} safe.`, ...others.map(r => resultText(r).text), sparedText(all), removing].filter(Boolean).join(' ');
+  return [`${fates}${who} safe.`, ...textsOf(others), ...remarksOn(all), removing].join(' ');
 }
 
 /**
  * summaryText says what became of all guests. It only counts those that were simply kept.
- * @param {Result[]} results
+ * @param {Result[]} all
  */
-export function summaryText(results) {
-  const texts = results.filter(r => !isSpared(r)).map(resultText);
-  const plain = texts.filter(r => r.plain), notable = texts.filter(r => !r.plain);
-  const summary = plain.length > 1 ? [{ text: `${plain.length} ${notable.length > 0 ? 'other ' : ''}guests were kept.` }] : plain;
-  const warnings = [sparedText(results), toolsWarning(results.flatMap(r => r.kept ?? []))];
-  return [...[...notable, ...summary].map(r => r.text), ...warnings].filter(Boolean).join(' ');
+export function summaryText(all) {
+  const results = all.filter(r => !isSpared(r));
+  const plain = results.filter(r => resultText(r).plain), notable = results.filter(r => !resultText(r).plain);
+  const other = notable.some(r => r.g) ? 'other ' : '';
+  const summary = plain.length > 1 ? [`${plain.length} ${other}guests were kept.`] : textsOf(plain);
+  return [...textsOf(notable), ...summary, ...remarksOn(all), toolsWarning(all.flatMap(r => r.kept ?? []))].filter(Boolean).join(' ');
 }
 
 /**

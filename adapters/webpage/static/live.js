@@ -15,6 +15,20 @@ const rest = 4;
 
 let cursor = ''; // how far the record was when it was last asked
 
+// inTurn returns a function that calls `read` only after its previous call has ended, so that a late answer can't replace a newer one.
+// Callers that wait meanwhile share the next call.
+export function inTurn(read) {
+  let previous = Promise.resolve(), waiting;
+  return () => {
+    waiting ??= previous.then(() => {
+      waiting = undefined;
+      return read();
+    });
+    previous = waiting.catch(() => {}); // its callers get the error
+    return waiting;
+  };
+}
+
 // follow calls look now, and again whenever the record has changed, until signal ends it. It
 // returns after the first look, or throws its error. look returns whether anything is in progress.
 // lost gets later errors, and null whenever the view is known to be current. With `gateway`, changes that pass the gateway count too.

@@ -3,18 +3,20 @@
 import { element } from './element.js';
 import { factList } from './facts.js';
 import { instantText } from './time.js';
-import { askerText, capital, kindText, listText, targetText } from './words.js';
+import { capital, kindText, targetText } from './words.js';
 
 /**
  * @typedef {{node?: string, guest?: {type: string, vmid: number}}} Target
- * @typedef {{class?: string, target?: Target, name?: string, requested_by?: string, reason?: string, ordered_at?: string,
- *   settled_by?: string[]}} Order
+ * @typedef {{class?: string, target?: Target, name?: string, reason?: string, ordered_at?: string}} Order
  */
 
 const missing = 'Not on record';
 
-/** @param {Order} order */
-function targetFact(order) {
+/**
+ * targetFact names a target exactly, with a guest's number and node.
+ * @param {Order} order
+ */
+export function targetFact(order) {
   const { guest, node } = order.target ?? {};
   if (!guest) return capital(targetText({ class: order.class, target: order.target, name: order.name })) || node;
   return `${capital(kindText(guest))} ${guest.vmid}${order.name ? ` (${order.name})` : ''} on ${node}`;
@@ -23,20 +25,21 @@ function targetFact(order) {
 /**
  * opFacts returns the block of facts.
  * @param {Order & {status?: Order, events: {at: string}[]}} op as the API returns it
- * @param {Order & {by_agent?: boolean}} [request]
+ * @param {import('./account.js').Account} account
+ * @param {Order} [request]
  */
-export function opFacts(op, request) {
+export function opFacts(op, { requester, submitter, settlers }, request) {
   const order = { ...op, ...op.status }; // the status has the name that people signed for
-  const requester = request?.by_agent ? askerText(request).replace(/,$/, '') : order.requested_by;
   const reason = op.reason ?? request?.reason;
   const date = order.ordered_at ?? op.events[0]?.at;
 
   return element('section', { key: 'facts', class: 'ordered', 'aria-label': 'What was ordered' }, factList([
     ['Class', order.class ? element('code', {}, order.class) : missing],
     ['Target', targetFact(order) || missing],
-    ['Requester', requester || missing],
+    ['Requester', requester.replace(/,$/, '') || missing, submitter && ', as the signed file says'],
+    ['Submitted by', submitter],
     ['Reason', reason ? element('q', {}, reason) : missing],
     ['Date', date ? instantText(date) : missing],
-    ['Settled by', order.settled_by && `${listText(order.settled_by)}, because writ couldn’t prove the outcome`],
+    ['Settled by', settlers && `${settlers}, because writ couldn’t prove the outcome`],
   ]));
 }

@@ -48,10 +48,18 @@ export const isAboutBackups = gap => gap.what.startsWith('backups');
  */
 export const inPageWords = message => message
   .replace(/^((document\.)?set_aside|freeze): /, '')
+  .replace(/: to continue as \S+, sign out and open the link again$/, '')
+  .replace(/^missing, class \S+ requires it.*/, 'it is required')
   .replace(/^expected length >= 1$/, 'it is empty')
   .replace(/^expected length <= (\d+)$/, 'it may have at most $1 characters')
   .replace('With --shut-down, writ shuts it down first', 'Or tick “Shut it down first”')
   .replace('add --shut-down', 'tick “Shut it down first”');
+
+/**
+ * withoutDialError shortens Go's words for a connection that has failed.
+ * @param {string} text
+ */
+export const withoutDialError = text => text.replace(/(\w+ "https?:[^"]*": )?dial tcp:? ([^;]*?): [^;]*/g, 'no connection ($2)');
 
 /**
  * withoutDigests rewords an obstacle that only compares two digests.

@@ -1,4 +1,5 @@
-// Remembers where the reader was in each entry of the browser's history, and what they had unfolded. That also survives a reload.
+// Remembers where the reader was in each entry of the browser's history, and what they had unfolded and typed.
+// That also survives a reload.
 
 /** @typedef {{scroll: number, unfolded: string[]}} Place */
 
@@ -23,11 +24,19 @@ function foldsIn(view) {
 /**
  * @param {number} visit names the entry of the history
  * @param {Element} view
+ * @param {object} typed
  */
-export function rememberPlace(visit, view) {
+export function rememberPlace(visit, view, typed) {
   const unfolded = [...foldsIn(view)].filter(([, fold]) => fold.open).map(([name]) => name);
-  sessionStorage.setItem(prefix + visit, JSON.stringify({ scroll: scrollY, unfolded }));
+  sessionStorage.setItem(prefix + visit, JSON.stringify({ scroll: scrollY, unfolded, typed }));
 }
+
+/**
+ * typedAt returns what the reader had typed in an entry of the history.
+ * @param {number} visit
+ * @returns {object}
+ */
+export const typedAt = visit => JSON.parse(sessionStorage.getItem(prefix + visit) ?? '{}').typed ?? {};
 
 /**
  * returnToPlace unfolds and scrolls. Some parts of a view arrive late, so it goes on until it is done, or the reader takes over.

@@ -1,7 +1,7 @@
 // What approvers read about the host. A request's own plan is as old as the request, so it never passes for the present.
 
 import { backupFact, backupWarning, stateText } from './facts.js';
-import { isAboutBackups, isRestored } from './phrases.js';
+import { decodeObstacle, isAboutBackups, isAnotherGuest, isRestored } from './phrases.js';
 import { relativeText, time } from './time.js';
 
 /**
@@ -61,10 +61,15 @@ export function presentGaps({ plan }, fresh) {
 }
 
 /**
- * knownObstacles omits a read that has failed, which uncheckedWarning shows.
+ * knownObstacles omits a read that has failed, which uncheckedWarning shows. If another guest has the number, that explains all others.
  * @param {{obstacles?: string[], unchecked?: object}} request
  */
-export const knownObstacles = ({ obstacles = [], unchecked }) => unchecked ? [] : obstacles;
+export function knownObstacles({ obstacles = [], unchecked }) {
+  if (unchecked) return [];
+
+  const reused = obstacles.find(obstacle => isAnotherGuest(decodeObstacle(obstacle)));
+  return reused ? [reused] : obstacles;
+}
 
 /**
  * uncheckedWarning is the service's warning that it couldn't look for obstacles.

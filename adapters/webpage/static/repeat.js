@@ -60,13 +60,12 @@ function whyDecline(status, submitter) {
 
 /**
  * repeatNote returns a function that warns of such an order, and offers to decline it. The service decides who may.
- * @param {{session: {name: string, scopes: string[]}, signal: AbortSignal}} context
+ * @param {{session: {name: string, scopes: string[]}, signal: AbortSignal, look: () => Promise<unknown>}} context
  * @param {() => void} draw shows the view
- * @param {() => Promise<unknown>} look reads the view again
  * @param {{isOpen?: boolean, reason?: string}} [draft] of the view's other Decline
  * @returns {(status: Status | undefined, submitter?: string) => (Element | false)[]}
  */
-export function repeatNote({ session, signal }, draw, look, draft = {}) {
+export function repeatNote({ session, signal, look }, draw, draft = {}) {
   const answers = decliner(draw, decline, draft);
   const mayTry = ['void', 'submit', 'request'].some(scope => session.scopes.includes(scope));
   let nonce = '', said = '', busy = false, undecided = false;

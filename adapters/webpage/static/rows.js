@@ -1,13 +1,14 @@
 // Rows of the lists: a sign, what it is about, and how it stands.
 
+import { accountOf } from './account.js';
 import { whyInFlight } from './advice.js';
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { claims, disagree, signedAnswers } from './claims.js';
 import { time } from './time.js';
 import {
-  askerText, fullStop, guestState, holdText, isOpen, isSubmitted, lacksApproval, listText, named, newsText, orderText, outcomeOf, plain,
-  questionText, runsAt, signersText, targetText, underOrderOf, whyText,
+  askerText, fullStop, guestState, holdText, isOpen, lacksApproval, listText, named, orderText, plain, questionText, runsAt, signersText,
+  targetText,
 } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
@@ -37,17 +38,8 @@ function requestRow(r, me) {
   });
 }
 
-// outcomeRow shows how a request stands that needs nothing more from the reader. `op` is its operation, once it is submitted.
-export function outcomeRow(r, op, me) {
-  if (isOpen(r)) return requestRow(r, me);
-
-  const now = isSubmitted(r) && r.status?.outcome !== 'declined' ? op : { ...r, state: 'voided', ended_by: r.status?.ended_by };
-  const { word, sign, colour } = outcomeOf(now, now.indeterminate);
-  return row({
-    key: r.nonce, href: `#/request/${r.nonce}`, colour, sign, title: named(newsText(now, now.indeterminate), r), state: word,
-    about: [now.ended_by && `By ${now.ended_by}. `, whyText({ ...now, detail: now.detail ?? r.why }, r.name)],
-  });
-}
+// outcomeRow shows how a request stands that needs nothing more from the reader.
+export const outcomeRow = (r, me) => isOpen(r) ? requestRow(r, me) : endedRow(r, 'request');
 
 // lookOf makes a request that can't be undone the loudest thing in its list.
 const lookOf = (r, yours) =>
@@ -120,7 +112,7 @@ export function unknownRow(o) {
 
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({
-  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(newsText(o), o),
+  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(accountOf(o).headline, o),
   about: whyInFlight(o),
   small: ['Since ', time(o.since, 'clock')],
 });
@@ -144,15 +136,12 @@ export function outsideText({ upid, user, failed, replaced, lost_attempt: lost, 
   return replaced ? `${user} restored a backup over it.` : `${user} destroyed it in Proxmox VE.`;
 }
 
-// endedRow shows what became of an operation.
-export function endedRow(o) {
-  const { word, sign, colour } = outcomeOf(o);
+// endedRow shows what became of an order, and leads to a view of it.
+export function endedRow(o, view) {
+  const { headline, word, sign, colour, summary, at } = accountOf(o);
   return row({
-    key: o.nonce, href: `#/op/${o.nonce}`, colour, sign, title: named(newsText(o), o),
-    about: named(whyText(o), { name: o.before }) ||
-      (o.standing_order ? `It ran ${underOrderOf(o.signers)}.` : o.signers?.length > 0 && `Approved by ${listText(o.signers)}.`),
-    state: word,
-    small: time(o.since ?? o.began, 'clock'),
+    key: o.nonce, href: `#/${view}/${o.nonce}`, colour, sign, title: named(headline, o), about: summary, state: word,
+    small: at && time(at, 'clock'),
   });
 }
 

@@ -1,16 +1,17 @@
 // A guest's stay in the recycle bin, as GET /v1/bin lists it.
 
-import { insisting, textOf } from './api.js';
+import { get, insisting, textOf } from './api.js';
 import { comingGuests } from './coming.js';
 import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
 import { awaitMarks, callEach } from './keepmany.js';
-import { addFateOfRow, followResults, progressText, summaryText } from './keepresult.js';
+import { addFateOfRow, followResults, isOutdated, isSafe, progressText, summaryText } from './keepresult.js';
 import { reachOfNo } from './lateno.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
+import { resultNote, tellEverywhere } from './result.js';
 import { momentText, time } from './time.js';
-import { guestState, guestWhy, holdText, isOpen, lacksApproval, noReason, quotedReason, runsAt, targetText } from './words.js';
+import { guestState, guestWhy, holdText, isOpen, lacksApproval, listText, noReason, quotedReason, runsAt, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ status, missing, signed, needed }) {
@@ -87,16 +88,34 @@ export function burstsOf(guests) {
   return bursts.filter(b => b.guests.length > 1);
 }
 
-// keeper makes the buttons with which a view keeps guests. `draw` shows the view, and `look` reads it again.
-export function keeper({ get, session, signal }, draw, look) {
-  const keeping = new Set();
-  let said = '';
-  let following = new AbortController(); // the results that are shown
+// restOf lists what a burst's caller has removed since it began, and the caller's other destroys that can still run.
+function restOf({ by, since }, { guests, coming }, session) {
+  const arrived = guests.filter(g => takesKeep(g) && removedAt(g) >= since);
+  return [...arrived, ...comingGuests(coming)].filter(g => removerText(g) === by && mayWithdraw(g, session));
+}
+
+// besides returns the guests whose numbers aren't among some known ones, each once. A keep goes by the number.
+function besides(known, guests) {
+  const seen = new Set(known.map(g => g.target.guest.vmid));
+  return guests.filter(g => !seen.has(g.target.guest.vmid) && seen.add(g.target.guest.vmid));
+}
+
+// keeper makes the buttons with which a view keeps guests. `draw` shows the view.
+export function keeper({ session, signal, look }, draw) {
+  const keeping = new Set(), recorded = new Set(); // the nonces of guests
+  const progress = new Map(); // a text for each tap whose keeps are going on
+  let results = []; // of the taps that are over
+  let following = new AbortController();
   signal.addEventListener('abort', () => following.abort());
 
-  function say(text) {
-    said = text;
-    if (!signal.aborted) draw();
+  function show(now) {
+    results = now;
+    following.abort();
+    if (signal.aborted) return;
+
+    following = new AbortController();
+    followResults(results, following.signal, draw);
+    draw();
   }
 
   // keepOne ends the guest's wait, whichever order it has by now. Repeating that is safe.
@@ -111,53 +130,68 @@ export function keeper({ get, session, signal }, draw, look) {
     }
   }
 
+  // keepLater keeps the guests that the view's list lacked. That list may be seconds old, and the reader may have left the view.
+  async function keepLater(burst, earlier, post) {
+    const bin = await get('/v1/bin').catch(problem => ({ problem }));
+    const unchecked = `Keep all couldn’t check whether ${burst.by} has removed more guests.`;
+    if (bin.problem) return [{ failure: `${unchecked} ${textOf(bin.problem)}` }];
+
+    // The keep of a guest that is gone hasn't reached the next one with its number.
+    const reached = earlier.filter(r => !r.isGone).map(r => r.g);
+    const untried = restOf(burst, bin, session).filter(g => !earlier.some(r => r.g.nonce === g.nonce));
+    const later = await callEach(besides(reached, untried), g => keepOne(g, post));
+    return [...later.map(result => ({ ...result, isLater: true })), ...bin.coming?.unknown ? [{ failure: unchecked }] : []];
+  }
+
   // keep first puts every keep on record. Neither a failure nor leaving the view stops that: the other guests would be destroyed.
-  // `findMore` returns further guests once those are on record.
-  async function keep(guests, findMore) {
+  // A burst that is given can still grow.
+  async function keep(guests, burst) {
     guests = guests.filter(g => !keeping.has(g.nonce));
     if (guests.length === 0) return;
+
+    const say = text => {
+      progress.set(guests, text);
+      if (!signal.aborted) draw();
+    };
     for (const g of guests) keeping.add(g.nonce);
-    following.abort();
+    if (burst) tellEverywhere('');
+    show(results.filter(r => !r.kept && (r.g ? !keeping.has(r.g.nonce) : !burst))); // other guests' failures still count
     say(`Keeping ${guests.length === 1 ? targetText(guests[0]) : `${guests.length} guests`}…`);
 
     const post = insisting(say);
-    const results = await callEach(guests, g => keepOne(g, post));
+    const own = await callEach(guests, g => keepOne(g, post));
+    if (burst) own.push(...await keepLater(burst, own, post));
+    for (const { kept } of own.filter(isSafe)) recorded.add(kept.nonce);
+    await callEach(own.filter(r => r.g), addFateOfRow);
 
-    // The keep of a guest that is gone hasn't reached the next one with its number.
-    const isNew = g => !results.some(({ g: known, isGone }) => isGone ? known.nonce === g.nonce : known.target.guest.vmid === g.target.guest.vmid);
-    const more = (await findMore?.() ?? []).filter(isNew);
-    results.push(...await callEach(more, g => keepOne(g, post)));
-    await callEach(results, addFateOfRow);
-
-    const answers = results.flatMap(r => r.kept ?? []);
-    await awaitMarks(answers, signal, (done, total) => say(progressText(results, done, total)));
+    await awaitMarks(own.flatMap(r => r.kept ?? []), signal, (done, total) => say(progressText(own, done, total)));
+    const failed = own.filter(r => !r.kept);
+    if (signal.aborted && failed.length > 0) tellEverywhere(`Your keep isn’t complete. ${summaryText(failed)}`);
     if (signal.aborted) return;
 
-    said = summaryText(results);
+    // The result of a success appears together with the list that it has changed. A failure doesn't wait for that.
+    const looked = look().catch(() => {}); // the view follows the record, and tries again
+    if (failed.length === 0) await looked;
+
+    progress.delete(guests);
     for (const g of guests) keeping.delete(g.nonce);
-    following.abort();
-    following = new AbortController();
-    followResults(results, following.signal, () => say(summaryText(results)));
-    await look().catch(draw);
+    show([...results, ...own]);
   }
 
-  // restOf lists what a burst's caller has removed since it began, or can still remove. The view's list may be seconds old.
-  async function restOf({ by, since }) {
-    const bin = await get('/v1/bin').catch(() => ({ guests: [] })); // the view then shows what is left
-    const arrived = bin.guests.filter(g => takesKeep(g) && removedAt(g) >= since);
-    return [...comingGuests(bin.coming), ...arrived].filter(g => removerText(g) === by && mayWithdraw(g, session));
-  }
+  // burstButton offers to keep all guests of a burst. A caller's newest burst also stands for the rest of that caller's destroys.
+  function burstButton(burst, isNewest, bin) {
+    const { by, since, guests } = burst;
+    const others = isNewest ? besides(guests, restOf(burst, bin, session)) : [];
+    const all = [...guests, ...others], busy = all.every(g => keeping.has(g.nonce));
+    const othersText = others.length > 2 ? `${others.length} more` : listText(others.map(targetText));
 
-  // burstButton offers to keep all guests of a burst. Only a caller's newest burst can still grow.
-  function burstButton(burst, i, bursts) {
-    const { by, since, guests } = burst, isNewest = bursts.findIndex(b => b.by === by) === i;
-    const busy = guests.every(g => keeping.has(g.nonce));
     return element('div', { key: `burst ${guests.at(-1).nonce}` },
-      element('p', {}, element('b', {}, `${by} removed ${guests.length} guests`), element('small', {}, 'the first ', time(since, 'within'))),
+      element('p', {}, element('b', {}, `${by} removed ${guests.length} guests`),
+        element('small', {}, others.length > 0 ? `and asked to destroy ${othersText}` : ['the first ', time(since, 'within')])),
       element('button', {
-        type: 'button', disabled: busy, 'aria-label': `Keep all ${guests.length} that ${by} removed`,
-        onclick: () => keep(guests, isNewest ? () => restOf(burst) : undefined),
-      }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${guests.length}`));
+        type: 'button', disabled: busy, 'aria-label': `Keep all ${all.length} that ${by} removed`,
+        onclick: () => keep(all, isNewest ? burst : undefined),
+      }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${all.length}`));
   }
 
   return {
@@ -168,13 +202,22 @@ export function keeper({ get, session, signal }, draw, look) {
           onclick: () => keep([g]),
         },
           icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
+    // updated returns a guest of a list that may be older than its keep.
+    updated: g => recorded.has(g.nonce) && !isLeaving(g) ? { ...g, status: { phase: 'ended', guest: 'leaving' }, hurry: undefined, why: '' } : g,
     // bursts has a button for each group of guests that were removed together.
     bursts(guests, coming) {
-      const all = [...guests.filter(takesKeep), ...comingGuests(coming).filter(g => g.stage === 'queued')];
-      return element('div', { class: 'bursts', key: 'bursts' }, burstsOf(all.filter(g => mayWithdraw(g, session))).map(burstButton));
+      const removed = [...guests.filter(takesKeep), ...comingGuests(coming).filter(g => g.stage === 'queued')];
+      const bursts = burstsOf(removed.filter(g => mayWithdraw(g, session)));
+      const isNewest = burst => bursts.find(b => b.by === burst.by) === burst;
+      return element('div', { class: 'bursts', key: 'bursts' }, bursts.map(b => burstButton(b, isNewest(b), { guests, coming })));
     },
-    // said shows what became of the guests.
-    said: () => element('p', { role: 'status', key: 'said', hidden: !said }, said),
+    // said shows what became of the guests, unless they are back among those in the recycle bin.
+    said(guests) {
+      const waiting = guests.filter(takesKeep);
+      results = results.filter(result => !isOutdated(result, waiting));
+      const text = [...progress.values(), summaryText(results)].filter(Boolean).join(' ');
+      return resultNote(text, progress.size === 0 && (() => show([])));
+    },
   };
 }
 

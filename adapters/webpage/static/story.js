@@ -7,7 +7,8 @@ import { fullStop, listText, quotedReason } from './words.js';
 
 const people = signers => listText([...new Set((signers ?? []).map(s => s.person))]);
 
-const settledBy = r => r ? ` ${people(r.signers)} settled it: “${r.reason}”.` : '';
+// The message and the evidence of a settled operation only repeat this reason.
+const settledBy = r => `${people(r.signers)} settled it: “${r.reason}”.`;
 
 const machineText = seen => seen?.smbios_uuid ? `SMBIOS UUID ${seen.smbios_uuid}` : seen?.name ?? '';
 
@@ -30,7 +31,7 @@ const tellers = {
   OpLaunching: (e, { signed }) => [
     {
       text: !signed ? 'writ checked the target once more.'
-        : e.target?.guest ? 'It was still the machine that they had signed for.' : 'Nothing had changed since they signed.',
+        : e.target?.guest ? 'It was still the machine that they had signed for.' : 'It was still what they had signed for.',
       exact: machineText(e.observed),
     },
     {
@@ -42,7 +43,7 @@ const tellers = {
     ? { text: e.adopted ? 'The answer was lost, and writ found the task.' : 'Proxmox VE started the task.', exact: e.upid }
     : { text: e.adopted ? 'No task is on record.' : 'Proxmox VE answered at once, without a task.' }],
   OpSucceeded: e => [{
-    text: `${fullStop(e.evidence.reasons.join('; '))}${settledBy(e.resolution)}`,
+    text: e.resolution ? `It was done. ${settledBy(e.resolution)}` : fullStop(e.evidence.reasons.join('; ')),
     exact: e.residue?.length > 0 ? `left behind: ${e.residue.join(', ')}` : '',
     colour: 'final',
   }],
@@ -52,7 +53,7 @@ const tellers = {
       colour: 'safe',
     }
     : {
-      text: `${failures[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
+      text: (failures[e.effect] ?? 'It failed') + (e.resolution ? `. ${settledBy(e.resolution)}` : `: ${fullStop(e.message)}`),
       exact: (e.resolution ? e.evidence?.reasons : e.log_tail)?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
   OpVoided: (e, { kept, name }) =>

@@ -4,13 +4,13 @@ import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 import {
-  decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn, withoutDigests,
+  decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn, withoutDialError,
+  withoutDigests,
 } from './phrases.js';
 import { beforeReason, rewordings } from './rewordings.js';
 import { withReadersTimes } from './time.js';
-import { mayHaveRun, mayHaveRunText } from './restored.js';
 
-const about = op => classes.find(({ name }) => name === op.class);
+export const classOf = op => classes.find(({ name }) => name === op.class);
 
 const pools = { zfs: 'ZFS pool', lvm: 'volume group', lvmthin: 'thin pool', directory: 'directory' };
 
@@ -37,8 +37,8 @@ export function askerText(r) {
 const titleOf = op => op.params ? callTitle(op.params) : op.title;
 
 // objectText names what happens to something: 'web-3', 'snapshot “before” of web-3'.
-function objectText(op) {
-  const part = about(op)?.part, { snapshot } = op.params ?? {};
+export function objectText(op) {
+  const part = classOf(op)?.part, { snapshot } = op.params ?? {};
   const target = targetText(op);
   if (op.class === 'host-call') return titleOf(op) ? `“${titleOf(op)}”` : `a change of ${target}`;
   if (op.class === 'snapshot-delete') return snapshot ? `snapshot “${snapshot}” of ${target}` : `a snapshot of ${target}`;
@@ -53,103 +53,27 @@ function means(op) {
 }
 
 // orderText returns what an operation is meant to do: 'Destroy web-3'.
-export const orderText = op => (op.class === 'host-call' && titleOf(op)) || `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
+export const orderText = op => (op.class === 'host-call' && titleOf(op)) || `${classOf(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
 
-// The recycle bin has its own words and signs, because nothing is lost or changed there.
-const recycling = {
-  'guest-set-aside': { word: 'Recycle bin', sign: 'bin', colour: 'quiet' },
-  'guest-keep': { word: 'Kept', sign: 'kept', colour: 'safe' },
-};
-
-const done = op => `${about(op)?.outcome ?? `changed (${op.class})`}${means(op)}`;
+// doneText returns what an operation does to its object: 'destroyed'.
+export const doneText = op => `${classOf(op)?.outcome ?? `changed (${op.class})`}${means(op)}`;
 
 // questionText asks what people have to settle: 'Was web-3 destroyed?'
-export const questionText = op => `Was ${objectText(op)} ${done(op)}?`;
+export const questionText = op => `Was ${objectText(op)} ${doneText(op)}?`;
 
-// newsText returns what became of an operation: 'web-3 was destroyed'. `unknown` says that people
-// have to settle it. The state 'approved' is of a request that waits for its day.
-export function newsText(op, unknown = false) {
-  if (!op.class) return mayHaveRun(op) ? 'An operation may have run' : 'A signed file was declined';
-  const what = sentence(objectText(op)), how = done(op);
-  if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
-  if (isBlocked(op)) return `${sentence(targetText({ ...op, name: nameNow(op.detail) ?? op.name }))} was spared`;
-  if (isKept(op)) return `${sentence(targetText(op))} was kept`;
-  if (endOf(op) === ends.triedToKeep) return `${op.status.ended_by ?? 'writ'} tried to keep ${targetText(op)}, but it was gone`;
-  if (isRetried(op)) return `${what} was not ${how} yet`;
-  return {
-    succeeded: `${what} was ${how}`,
-    voided: `${orderText(op)}: ${endOf(op).news}`,
-    approved: `${what} will be ${how}`,
-    started: `${what} is about to be ${how}`,
-    failed: { none: `${what} was not ${how}`, partial: `${what} was only partly ${how}` }[op.effect] ?? `${what} was ${how}, with errors`,
-  }[op.state] ?? `${what} is being ${how}`;
-}
-
-// How an order that never ran has ended, by its status. These speak of the request: another one can still destroy the target.
-const ends = {
-  kept: { word: 'Kept' },
-  triedToKeep: { word: 'Gone' },
-  declined: { word: 'Declined', news: 'the request was declined' },
-  replaced: { word: 'Replaced', news: 'the request was replaced' },
-  expired: { word: 'Expired', news: 'the request expired' },
-  refused: { word: 'Refused', news: 'the request was refused' },
-  canceled: { word: 'Canceled', news: 'the request was canceled' },
-  vanished: { word: 'Vanished', news: 'it was already gone' },
-  stranded: { word: 'Stranded', news: 'the request can’t run any more' },
-};
-
-// statusWord returns a status in one word: its outcome, or else its phase.
+// statusWord returns a status in the API's own word: its outcome, or else its phase.
 export const statusWord = status => status?.outcome ?? status?.phase;
-
-const endOf = ({ status }) => status?.outcome === 'kept' && status.guest === 'gone' ? ends.triedToKeep
-  : ends[statusWord(status)] ?? { word: 'Ended', news: 'the request has ended' };
-
-// isKept reports whether an order ended because its guest was kept.
-export const isKept = op => endOf(op) === ends.kept;
-
-// isRetried reports whether an attempt couldn't start, and the order still stands.
-export const isRetried = op => op.state === 'failed' && op.status?.phase === 'waiting';
-
-function isUnknown(op) {
-  const effectUnknown = op.state === 'failed' && op.effect === 'unknown';
-  return op.outcome === 'unknown' || Boolean(op.corrupt) || effectUnknown || mayHaveRun(op);
-}
-
-// outcomeOf returns the word, the sign and the colour of how an operation stands.
-export function outcomeOf(op, unknown = false) {
-  if (unknown || isUnknown(op)) return { word: 'Unknown', sign: 'unknown', colour: 'look' };
-  if (isBlocked(op)) return { word: 'Blocked', sign: 'shield', colour: 'safe' };
-  if (isKept(op)) return { word: 'Kept', sign: 'kept', colour: 'safe' };
-  if (isRetried(op)) return { word: 'Waiting', sign: 'running', colour: 'quiet' };
-  return {
-    succeeded: recycling[op.class] ?? {
-      word: capital(about(op)?.outcome ?? 'done'), sign: 'done', colour: about(op)?.takes ? 'final' : 'quiet',
-    },
-    failed: { word: 'Failed', sign: 'failed', colour: 'harm' },
-    voided: { word: endOf(op).word, sign: 'withdrawn', colour: 'quiet' },
-  }[op.outcome === 'withdrawn' ? 'voided' : op.state] ?? { word: 'Running', sign: 'running', colour: 'quiet' };
-}
 
 // Why an operation can't run. The service's texts begin with a field, such as 'status: the guest is
 // running; stop it first'. Each of these says it of a guest.
-const reasons = {
+export const guestObstacles = new Map(Object.entries({
   status: 'is still running', protection: 'is protected in Proxmox VE', lock: 'is locked', ha: 'is managed by HA',
   clones: 'has linked clones',
   users: 'has disks that other guests use', replication: 'is replicated', run: 'was restarted since the request', template: 'is a template',
-};
+}));
 
-// isBlocked reports whether writ found something other than what people had signed for, and did nothing.
-export function isBlocked(op) {
-  if (mayHaveRun(op)) return false;
-  if (op.outcome) return op.outcome === 'blocked';
-  const failedPrecondition = op.state === 'failed' && op.effect === 'none' && op.kind === 'precondition';
-  return failedPrecondition && obstaclesIn(op.detail).some(isUnexpected);
-}
-
-const namesIn = detail => obstaclesIn(detail).map(differenceOf).find(d => d?.member === 'name');
-
-// nameNow returns the name that writ found in place of the one that people had signed for.
-export const nameNow = detail => namesIn(detail)?.found || undefined;
+// namesIn returns the name that people had signed for, and the one that writ found, if a failure says that they differ.
+export const namesIn = why => obstaclesIn(why).map(differenceOf).find(d => d?.member === 'name');
 
 // unfit is the headline of obstacles without one of their own.
 export const unfit = 'This can’t run now';
@@ -158,7 +82,7 @@ export const unfit = 'This can’t run now';
 export function obstacleOf(text, op) {
   const obstacle = decodeObstacle(text), { field, text: rest } = obstacle;
   const what = sentence(targetText(op));
-  if (field === 'status' && !isStillRunning(obstacle)) return { title: `${what} can’t be ${done(op)} now`, more: fullStop(rest) };
+  if (field === 'status' && !isStillRunning(obstacle)) return { title: `${what} can’t be ${doneText(op)} now`, more: fullStop(rest) };
   if (isAnotherGuest(obstacle)) {
     return {
       title: `${what} is another machine`,
@@ -166,7 +90,9 @@ export function obstacleOf(text, op) {
     };
   }
   if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(withoutDigests(rest)) };
-  if (reasons[field]) return { title: `${what} ${reasons[field]}`, more: fullStop(rest.split('; ').slice(1).join('; ') || rest) };
+  if (guestObstacles.has(field)) {
+    return { title: `${what} ${guestObstacles.get(field)}`, more: fullStop(rest.split('; ').slice(1).join('; ') || rest) };
+  }
   return { title: unfit, more: fullStop(rest) };
 }
 
@@ -180,28 +106,6 @@ export function interruptionOf({ class: name, plan: { stops } }) {
   }
   if (stops.length === 0 || /^guest-(stop|shutdown|reboot|reset)$/.test(name)) return undefined;
   return { title: 'It is running, and will be interrupted', more: fullStop(`it ${stops[0].note.replace(/^as /, 'is stopped as ')}`) };
-}
-
-// whyText returns in a sentence or two why an operation was blocked or has failed. `before` is the
-// name that the guest had when people signed.
-export function whyText(op, before) {
-  if (mayHaveRun(op)) return mayHaveRunText;
-  if (op.state === 'voided') return op.ended_by ? quotedReason(op.status?.why || op.detail) : fullStop(op.detail ?? '', op.name);
-  if (isRetried(op)) return fullStop(op.status.why ?? '');
-  if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
-  if (op.state === 'succeeded' && op.status?.why) return fullStop(op.status.why, op.name);
-  if (isBlocked(op)) {
-    if (obstaclesIn(op.detail).some(isAnotherGuest)) {
-      const old = before ?? namesIn(op.detail)?.signed, now = nameNow(op.detail) ?? op.name;
-      return `The request was for ${old && old !== now ? old : `an earlier ${now || 'machine'}`}, which had this number before.`;
-    }
-    return 'It had changed since people approved it. Nothing was done.';
-  }
-  if (op.state !== 'failed') return '';
-  const known = obstaclesIn(op.detail).map(o => reasons[o.field]).find(Boolean);
-  const why = known && op.kind === 'precondition' ? `It ${known.replace(/^is /, 'was ').replace(/^has /, 'had ')}.`
-    : fullStop(op.detail ?? '');
-  return op.effect === 'none' ? `${why} Nothing was changed.` : why;
 }
 
 // noReason is on record if people decline or keep without a reason.
@@ -218,10 +122,10 @@ export function named(text, { name } = {}) {
   return [text.slice(0, at), element('span', { class: 'guest' }, name), text.slice(at + name.length)];
 }
 
-// capital begins a text with a capital letter, unless it begins with the given name, with another name such as build-14, or
-// with a field such as expires_at.
+// capital begins a text with a capital letter, unless it begins with the given name, with another name such as build-14,
+// alice@pve or local:backup/…, or with a field such as expires_at.
 export function capital(text, name = '') {
-  const beginsWithName = (name && text.startsWith(`${name} `)) || /^[a-z][\w.-]*\d|^[a-z]+[_.][\w.]+:/.test(text);
+  const beginsWithName = (name && text.startsWith(`${name} `)) || /^[a-z][\w.-]*(\d|[@/]|:\S)|^[a-z]+[_.][\w.]+:/.test(text);
   return beginsWithName ? text : text.slice(0, 1).toUpperCase() + text.slice(1);
 }
 
@@ -247,12 +151,13 @@ export const fullStop = (text, name = '') => text && `${capital(plain(text), nam
  * @param {string} name the guest's
  */
 export function guestWhy(state, why = '', name = '') {
+  why = withoutDialError(why);
   if (state !== 'leaving' && state !== 'kept') return fullStop(why, name);
   return why && `${capital(withReadersTimes(why), name)}${/[.!?”]$/.test(why) ? '' : '.'}`;
 }
 
 // sentence begins with a capital letter, unless it begins with a guest's name.
-const sentence = text =>
+export const sentence = text =>
   /^(a|the|snapshot|virtual machine|container|volume|backup|disk|thin pool|directory) /.test(text) ? capital(text) : text;
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine', 'Ten', 'Eleven', 'Twelve'];
@@ -299,7 +204,7 @@ export const runsAt = order => order.status?.runs_at ?? order.runs_at ?? order.d
 // isOpen reports whether a request can still be decided. A stranded one can only be declined.
 export const isOpen = request => request.state === 'open' && request.status?.phase !== 'ended';
 
-// isSubmitted reports whether the operation is the request's own. If another writ has used its nonce, the status describes that writ.
+// isSubmitted reports whether the request has an operation of its own.
 export const isSubmitted = request => request.state === 'submitted';
 
 // guestState returns the state of an order's guest.

@@ -1,12 +1,12 @@
 // Everything that ran, was blocked or withdrawn, with search, filters and a chart of the last 30 days, and the changes
 // that passed the gateway, and people's decisions. The address holds the filters: #/ops/SEARCH/OUTCOME/PERSON/TIME/KIND.
 
+import { accountOf } from '../account.js';
 import { answerText, callText, callerText, changeText, originText, outcomeOfChange, settingsText } from '../changes.js';
 import { element, icon, renew } from '../element.js';
-import { isByNamedTool } from '../phrases.js';
 import { moreButton, outsideText } from '../rows.js';
 import { byDay, dayText, time } from '../time.js';
-import { capital, countText, fullStop, listText, named, newsText, outcomeOf, plain, targetText, underOrderOf, whyText } from '../words.js';
+import { capital, countText, fullStop, listText, named, plain, targetText } from '../words.js';
 
 const day = 86_400_000;
 const spans = { week: 'Last 7 days', month: 'Last 30 days', year: 'Last 365 days', all: 'Any time' };
@@ -138,7 +138,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
             span !== 'all' && element('a', { href: go({ span: 'all' }) }, 'Look at any time')),
         more && moreButton('Show earlier activity', async () => {
           wants = items.length + atOnce;
-          await look();
+          await context.look();
           history.replaceState({ ...history.state, wants }, '');
         }),
         chartOf.groups.length > 0 && [
@@ -224,17 +224,17 @@ const decisionRow = d => ({
     d.detail && element('small', {}, plain(d.detail))],
 });
 
-const opRow = o => ({
-  key: o.nonce ?? o.op_id, at: o.retried ?? o.began, is: outcomeOf(o),
-  who: o.ended_by ?? [
-    isByNamedTool(o) ? o.asked_by : o.requested_by,
-    o.standing_order ? element('small', {}, underOrderOf(o.signers)) : o.signers && element('small', {}, `approved by ${listText(o.signers)}`),
-    o.status?.settled_by && element('small', {}, `settled by ${listText(o.status.settled_by)}`),
-  ],
-  what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
-    element('small', {}, vmidOf(o.name, o.target.guest), whyText(o) || (!o.ended_by && o.reason && `“${o.reason}”`)),
-    o.attempt > 1 && element('small', {}, `This was attempt ${o.attempt}. The earlier ${o.attempt === 2 ? 'one' : 'ones'} failed.`)],
-});
+function opRow(o) {
+  const account = accountOf(o), { headline, by, quote, why, requester, submitter, authority, settlers } = account;
+  const others = [submitter && `submitted by ${submitter}`, authority, settlers && `settled by ${settlers}`];
+  return {
+    key: o.nonce ?? o.op_id, at: o.retried ?? o.began, is: account,
+    who: by || [requester, others.filter(Boolean).map(text => element('small', {}, text))],
+    what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(headline, o)),
+      element('small', {}, vmidOf(o.name, o.target.guest), why || quote || (!by && o.reason && `“${o.reason}”`)),
+      o.attempt > 1 && element('small', {}, `This was attempt ${o.attempt}. The earlier ${o.attempt === 2 ? 'one' : 'ones'} failed.`)],
+  };
+}
 
 /** @param {string} path of a call */
 function guestIn(path) {

@@ -1,7 +1,7 @@
 // The recycle bin: guests that are destroyed on their day, unless people keep them.
 
 import { textOf } from '../api.js';
-import { comingNote } from '../coming.js';
+import { comingList, comingNote } from '../coming.js';
 import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
@@ -22,7 +22,7 @@ const guestsPerCall = 25; // as many as GET /v1/backups takes
 export async function show(place, _params, context) {
   const { get, post, session } = context;
   const plans = new Map(); // by request: the part of a plan that has the guest's backups, or null if they can't be read
-  const keep = keeper(context, draw, look), again = requester(context, draw), stop = freezer(context, draw, look);
+  const keep = keeper(context, draw), again = requester(context, draw), stop = freezer(context, draw);
   const drafts = new Map(); // by request: the reason for “Destroy now”
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
   let offersNow = false, partial = false, unreadable = 0, coming, freeze;
@@ -107,8 +107,8 @@ export async function show(place, _params, context) {
   }
 
   function draw() {
-    const waiting = guests.filter(g => !isLeaving(g)), size = waiting.every(g => g.size > 0) ? waiting.reduce((n, g) => n + g.size, 0) : 0;
-    const one = waiting.length === 1, hurried = waiting.filter(g => g.hurry).length;
+    guests = guests.map(keep.updated);
+    const waiting = guests.filter(g => !isLeaving(g)), hurried = waiting.filter(g => g.hurry).length;
     const none = unreadable > 0 ? 'What is in the recycle bin is unknown'
       : partial ? 'None of your requests has a guest in the recycle bin' : 'The recycle bin is empty';
     renew(place,
@@ -118,14 +118,11 @@ export async function show(place, _params, context) {
             : waiting.length > 0 ? `${countText(waiting.length, 'guest', 'guests')} can still be kept` : 'Recycle bin'),
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
           : hurried > 0 ? `${countText(hurried, 'guest is', 'guests are')} destroyed as soon as “Destroy now” is approved.`
-          : waiting.length > 0 &&
-            (waiting.some(g => holdText(g) || guestState(g) === 'stranded') ? `Once nothing holds it back, ${one ? 'it' : 'each'}`
-                : waiting.some(lacksApproval) ? `Once approved, ${one ? 'it' : 'each'}` : one ? 'It' : 'Each') +
-              ' is destroyed for good on its day' +
-              (size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}.` : '.'))),
+          : waiting.length > 0 && fateOfAll(waiting))),
       element('div', { class: 'column wide rows' },
         guests.length > 0 && table(),
         notes(),
+        comingList(coming),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
           factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),
           offersNow && element('p', { class: 'more' },
@@ -140,15 +137,15 @@ export async function show(place, _params, context) {
   function notes() {
     return element('div', { class: 'tray', key: 'notes' },
       element('div', { class: 'messages' },
+        keep.said(guests),
         comingNote(coming),
-        keep.said(),
         again.said(),
         refused(),
         stop.said(Boolean(freeze)),
         unreadable > 0 && element('p', { key: 'unreadable' },
           stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
           ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.')),
-      freezeNote(freeze, 'Guests aren’t destroyed on their day until the freeze ends.'),
+      freezeNote(freeze, 'No guest is destroyed on its day, but new removals still arrive.'),
       element('div', { class: 'stops', key: 'stops' }, keep.bursts(guests, coming), stop.button(Boolean(freeze))));
   }
 
@@ -180,6 +177,22 @@ export async function show(place, _params, context) {
             onclick: () => destroyNow(g),
           }, 'Destroy now'))));
   }
+}
+
+// fateOfAll says what happens to the waiting guests. A condition only comes first if it holds for all, because the others seem safer then.
+export function fateOfAll(waiting) {
+  const one = waiting.length === 1, subject = one ? 'it' : 'each';
+  const held = waiting.filter(g => holdText(g) || guestState(g) === 'stranded').length;
+  const unapproved = waiting.filter(lacksApproval).length;
+  const size = waiting.every(g => g.size > 0) ? waiting.reduce((n, g) => n + g.size, 0) : 0;
+
+  const fate = `is destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}.`;
+  if (held === waiting.length) return `Once nothing holds it back, ${subject} ${fate}`;
+  if (unapproved === waiting.length) return `Once approved, ${subject} ${fate}`;
+
+  const exception = held > 0 ? ` ${countText(held, 'is', 'are')} held back.`
+    : unapproved > 0 ? ` ${countText(unapproved, 'lacks', 'lack')} approval.` : '';
+  return `${capital(subject)} ${fate}${exception}`;
 }
 
 const noBackup = () => element('small', { class: 'look' }, element('span', { class: 'state' }, 'No backup'));

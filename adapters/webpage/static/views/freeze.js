@@ -9,6 +9,7 @@ import { tidyReason } from '../order/text.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { reasonField } from '../reason.js';
+import { readBin } from '../stay.js';
 import { time } from '../time.js';
 import { countText, guestState, listText, runsAt } from '../words.js';
 
@@ -19,7 +20,7 @@ export async function show(place, _params, context) {
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: false, said: '', ended: false };
-  const stop = freezer(context, draw, look);
+  const stop = freezer(context, draw);
   const drafts = new Map(); // by freeze, so that no reason is signed for a freeze that the reader hasn't seen
   let freeze, inForce, policy, bin;
 
@@ -28,7 +29,7 @@ export async function show(place, _params, context) {
 
   async function look() {
     [{ freeze, freezes_in_force: inForce = [] }, policy, bin] = await Promise.all([
-      get('/v1/standing?recent=true'), get('/v1/policy'), session.recycle_bin && get('/v1/bin'),
+      get('/v1/standing?recent=true'), get('/v1/policy'), session.recycle_bin && readBin(context),
     ]);
     draw();
     return false;
@@ -65,12 +66,15 @@ export async function show(place, _params, context) {
     const guests = bin.guests.filter(g => !['stranded', 'leaving'].includes(guestState(g)));
     const when = g => {
       const { blocked, waits_for: need, also_waits_for: later } = g.status ?? {};
+      if (g.hurry) return 'at once, if “Destroy now” is approved. The freeze doesn’t stop that';
+      if (g.at_once) return 'at once. The freeze doesn’t stop that';
       if (need === 'approval') return 'once it is approved';
       if (blocked || need === 'resume' || later === 'obstacle') return 'once nothing else holds it back';
       if (new Date(runsAt(g)) > Date.now()) return time(runsAt(g), 'within');
       return 'overdue, so within a day. If its request expires first, it is stranded';
     };
-    const item = g => element('li', {}, `${g.name ?? 'Guest'} (${g.target.guest.vmid}), removed by ${g.asked_by}: `, when(g));
+    const item = g =>
+      element('li', {}, `${g.name ?? 'Guest'} (${g.target.guest.vmid}), removed by ${g.removed_by ?? g.asked_by}: `, when(g));
     return element('div', {}, guests.length > 0 && element('ul', {}, guests.map(item)),
       element('p', {}, element('a', { href: '#/bin' }, 'To keep a guest, open the recycle bin')));
   }
@@ -138,7 +142,7 @@ export async function show(place, _params, context) {
     } catch (problem) {
       state.said = textOf(problem);
     }
-    await look().catch(() => {}); // after a refusal or a lost answer, too. If it fails, the view tries again.
+    await context.look().catch(() => {}); // after a refusal or a lost answer, too. If it fails, the view tries again.
     state.busy = false;
     if (!context.signal.aborted) draw();
   }

@@ -11,7 +11,7 @@ export async function show(place, [number, id], context) {
   const { get, session } = context, vmid = Number(number);
   const order = id?.replace(/^([0-9a-f]{8})[0-9a-f]+$/, '$1'); // stories have short ids
   const me = session.person ?? session.name;
-  const keep = keeper(context, draw, look), again = requester(context, draw);
+  const keep = keeper(context, draw), again = requester(context, draw);
   let guest, story, others, requests, stay, plan, record, freeze;
 
   await context.follow(look);
@@ -45,6 +45,7 @@ export async function show(place, [number, id], context) {
   }
 
   function draw() {
+    stay &&= keep.updated(stay);
     const last = guest ?? story ?? {}, name = last.name || `Guest ${vmid}`;
     context.title(name);
     renew(place,
@@ -53,7 +54,7 @@ export async function show(place, [number, id], context) {
           element('p', { class: 'lead' },
             guest ? leadOf(guest)
               : story?.gone_at ? plain(story.headline) : `Proxmox VE has no guest with the number ${vmid} now, or doesn’t answer.`)),
-        keep.said(),
+        keep.said(stay ? [stay] : []),
         again.said(),
         stay && stayNote(stay, keep.button(stay), again.button(stay)),
         stay && freezeNote(freeze,

@@ -1,5 +1,6 @@
 // The start page: what needs the reader, what is running, and what ended last.
 
+import { accountOf } from '../account.js';
 import { needsPeople } from '../advice.js';
 import { textOf } from '../api.js';
 import { comingNote } from '../coming.js';
@@ -21,7 +22,7 @@ export async function show(place, _params, context) {
   const { session } = context;
   const me = session.person ?? session.name;
   const may = Object.fromEntries(session.scopes.map(s => [s, true]));
-  const keep = keeper(context, draw, look), stop = freezer(context, draw, look);
+  const keep = keeper(context, draw), stop = freezer(context, draw);
   let asked, recovery, ended, policy, bin, attention, looks = 0, headline;
   let pages = history.state?.pages ?? 1; // readers who come back see as much as before
 
@@ -92,14 +93,14 @@ export async function show(place, _params, context) {
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
         next && moreButton('Show more requests', () => {
           history.replaceState({ ...history.state, pages: ++pages }, '');
-          return look();
+          return context.look();
         }),
         byDay(newestEndFirst(ended.ops), endOf)
-          .map(([day, ops], i, all) => section(day === 'Today' ? 'Earlier today' : day, ops.map(endedRow),
+          .map(([day, ops], i, all) => section(day === 'Today' ? 'Earlier today' : day, ops.map(o => endedRow(o, 'op')),
             i === all.length - 1 && element('p', { class: 'more' }, element('a', { href: '#/ops' }, 'All activity'))))),
       element('aside', {},
-        keep.said(),
-        bin.guests.length > 0 && recycled(bin.guests, keep),
+        keep.said(bin.guests),
+        bin.guests.length > 0 && recycled(bin.guests.map(keep.updated), keep),
         comingNote(bin.coming),
         !may.read && element('section', {}, element('h2', {}, 'You see your own requests'),
           element('p', {}, 'To see everything, your access needs the scope read.')),
@@ -156,7 +157,7 @@ export function newsOf({ yours, unsettled, others, running, known, partly, block
   return { headline, more: unsettled.length > 0 ? `Start with this one: ${questionText(unsettled[0])}` : rest };
 }
 
-const endOf = op => op.since ?? op.began;
+const endOf = op => accountOf(op).at ?? op.since ?? op.began; // an order that is tried again has no end
 
 // The service sorts operations by their start, but the rows show their end.
 export const newestEndFirst = ops => ops.toSorted((a, b) => Date.parse(endOf(b)) - Date.parse(endOf(a)));

@@ -1,8 +1,10 @@
 // One operation: what became of it, how that came about, and how to check it.
 
+import { accountOf } from '../account.js';
 import { needsPeople, nextStep, optionOf, whyInFlight } from '../advice.js';
 import { element, icon, renew } from '../element.js';
 import { storyByAttempt } from '../attempts.js';
+import { endingText, readSuccessor } from '../ending.js';
 import { eventList } from '../events.js';
 import { stateMachine } from '../machine.js';
 import { backupFact, backupOf, factList, openInHost } from '../facts.js';
@@ -12,7 +14,7 @@ import { repeatNote } from '../repeat.js';
 import { taskLog } from '../tasklog.js';
 import { withReadersTimes } from '../time.js';
 import { storyOfRequest } from '../story.js';
-import { capital, fullStop, isBlocked, isKept, isRetried, named, nameNow, newsText, plain, targetText, whyText } from '../words.js';
+import { capital, fullStop, named, namesIn, plain, targetText } from '../words.js';
 
 const over = ['succeeded', 'failed', 'voided'];
 
@@ -24,8 +26,8 @@ export async function show(place, [nonce], context) {
     throw problem;
   });
   const left = request && backupOf(request.plan);
-  let before, verified = false, redraw;
-  const repeat = repeatNote(context, () => redraw(), look);
+  let before, verified = false, redraw, successor;
+  const repeat = repeatNote(context, () => redraw());
   const update = () => context.signal.aborted || redraw();
   const showLog = taskLog(() => get(`/v1/ops/${encodeURIComponent(nonce)}/log`), update);
   const showEvents = eventList(update);
@@ -38,10 +40,11 @@ export async function show(place, [nonce], context) {
       throw problem;
     });
     const waiting = over.includes(op.state) && !op.corrupt ? undefined : (await get('/v1/recovery')).ops.find(o => o.nonce === nonce);
+    successor ??= await readSuccessor(get, op.status);
     redraw = () => draw(op, waiting);
     redraw();
     if (op.state === 'succeeded') verify();
-    return !over.includes(op.state) || isRetried(op);
+    return !over.includes(op.state) || op.status?.phase === 'waiting';
   }
 
   // verify asks once whether the backup that is left is intact: a Proxmox Backup Server knows.
@@ -58,32 +61,25 @@ export async function show(place, [nonce], context) {
     const events = answer.events;
     const started = events.find(e => e.type === 'OpStarted')?.data;
     const failed = events.findLast(e => e.type === 'OpFailed')?.data;
-    const op = {
-      class: answer.status?.class,
-      target: answer.status?.target,
-      name: answer.status?.name,
-      ended_by: answer.status?.ended_by,
-      ...answer,
-      ...nameNow(answer.detail) && { name: nameNow(answer.detail) }, // the guest that was spared
-      params: started?.intent?.params,
-      kind: failed?.kind,
-    };
-    const headline = newsText(op, waiting?.indeterminate), blocked = isBlocked(op);
+    const account = accountOf({ asked_by: request?.asked_by, by_agent: request?.by_agent, ...answer, params: started?.intent?.params });
+    const { headline } = account, blocked = account.is === 'blocked';
+    const spared = blocked && namesIn(answer.status.failure.why)?.found;
+    const op = { ...answer, name: spared || answer.name };
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
     context.title(headline);
-    const lead = leadOf(op, waiting, request);
+    const lead = leadOf(op, account, waiting, successor);
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(headline, op)),
           lead && element('p', { class: 'lead' }, lead)),
-        opFacts(answer, request),
+        opFacts(answer, account, request),
         waiting && (waiting.indeterminate || needsPeople(waiting)) && unknown(waiting, nonce),
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
         repeat(answer.status, started?.submitted_by),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
           answer.events_omitted > 0 && element('p', { class: 'under' }, `${answer.events_omitted} older events are left out.`),
-          storyByAttempt(request ? storyOfRequest(request) : [], events, isKept(op), answer.status?.late_noes, op.name),
+          storyByAttempt(request ? storyOfRequest(request) : [], events, account.is === 'kept', answer.status?.late_noes, op.name),
           showEvents(events))),
       element('aside', {},
         !op.corrupt && stateMachine(events, blocked),
@@ -108,9 +104,10 @@ export async function show(place, [nonce], context) {
 
 const isGone = op => op.class === 'guest-destroy' && op.state === 'succeeded';
 
-function leadOf(op, waiting, request) {
+function leadOf(op, account, waiting, successor) {
   if (waiting && !waiting.corrupt && (waiting.indeterminate || needsPeople(waiting))) return whyInFlight(waiting);
-  return named(whyText(op, request?.name), request) || (!op.reason && op.state !== 'voided' && capital(plain(op.detail ?? '')));
+  if (op.state === 'voided') return endingText(account, successor);
+  return named(account.why, op.status) || (!op.reason && capital(plain(op.detail ?? '')));
 }
 
 const unknown = (item, nonce) => element('section', { class: 'note look', key: 'unknown' }, icon('unknown'),

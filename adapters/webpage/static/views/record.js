@@ -8,6 +8,7 @@ import { countText, fullStop, plain, targetText } from '../words.js';
 import { spanText, time } from '../time.js';
 
 const hour = 3_600_000;
+const hasBegun = 'The download has begun.';
 
 export async function show(place, _params, context) {
   let report, failure, running = false, state, downloading = '';
@@ -16,7 +17,10 @@ export async function show(place, _params, context) {
   await context.follow(async () => {
     const [ledger, recorded, figures] = await Promise.all([
       readLedger(context.get), context.get('/v1/audit/alarms'), getText('/metrics', { signal: context.signal }).catch(() => undefined),
-    ]);
+    ]).catch(problem => {
+      forgetDownload();
+      throw problem;
+    });
     state = { ledger, recorded, notices: figures === undefined ? undefined : noticesOf(figures) };
     draw();
     return isMoving(ledger);
@@ -45,7 +49,7 @@ export async function show(place, _params, context) {
           element('p', {},
             'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. ' +
               'Leave a field empty for all.'),
-          element('form', { class: 'after', onsubmit: download },
+          element('form', { class: 'after', onsubmit: download, oninput: forgetDownload },
             field('first', 'First day (UTC)', { type: 'date', max: scope.last || '9998-12-31' }),
             field('last', 'Last day (UTC)', { type: 'date', max: '9998-12-31' }),
             field('vmid', 'Number of one guest', { type: 'number', min: 100, max: 999999999 }),
@@ -75,14 +79,22 @@ export async function show(place, _params, context) {
     if (!context.signal.aborted) draw();
   }
 
+  // forgetDownload removes the news of a download, which would read as the result of whatever comes next.
+  function forgetDownload() {
+    if (downloading !== hasBegun || context.signal.aborted) return;
+    downloading = '';
+    draw();
+  }
+
   function beginDownload() {
     const until = scope.last && new Date(Date.parse(scope.last) + 24 * hour).toISOString().slice(0, 10);
     const query = new URLSearchParams(Object.entries({ from: scope.first, until, vmid: scope.vmid }).filter(([, value]) => value));
     element('a', { href: `/v1/audit/period?${query}`, download: 'writ-report.zip' }).click();
-    return 'The download has begun.';
+    return hasBegun;
   }
 
   async function verify() {
+    forgetDownload();
     running = true;
     failure = undefined;
     draw();

@@ -1,10 +1,12 @@
 // A request. What people decide on fits a phone's screen, and is read from the bytes that are signed. After the
 // last signature the page follows the operation.
 
+import { accountOf } from '../account.js';
 import { insisting, textOf } from '../api.js';
 import { repeatNote } from '../repeat.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
+import { endingText, readSuccessor } from '../ending.js';
 import {
   addressWarnings, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, openInHost, planWarnings,
   pruneWarnings, stateText, upText,
@@ -21,9 +23,8 @@ import { knownObstacles, presentBackup, presentBackupWarning, presentGaps, readP
 import { earlierDecisions, keeper, mayWithdraw, missingText, objections, readBin, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
-  askerText, capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText,
-  missingApprovals, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, signersText, targetText, underOrderOf,
-  whyText,
+  capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText, missingApprovals, named,
+  obstacleOf, orderText, plain, signersText, targetText, underOrderOf,
 } from '../words.js';
 import { mayHaveRun, mayHaveRunText } from '../restored.js';
 
@@ -37,9 +38,9 @@ export async function show(place, [nonce], context) {
   const state = { busy: '', said: '', signature: undefined, refusal: '' };
   const declining = {}; // the form stays as it is, whatever colleagues do
   const me = session.person ?? session.name;
-  const keep = keeper(context, draw, look), again = requester(context, draw), repeat = repeatNote(context, draw, look, declining);
+  const keep = keeper(context, draw), again = requester(context, draw), repeat = repeatNote(context, draw, declining);
   const answers = decliner(draw, decline, declining);
-  let request, policy, next = [], before, guest, plan, stay, freeze;
+  let request, policy, next = [], before, guest, plan, stay, freeze, successor, recycled = [];
   let answered = 0; // counts the service's answers to the reader's changes
 
   await context.follow(look);
@@ -75,19 +76,21 @@ export async function show(place, [nonce], context) {
       get(path), get('/v1/policy').catch(none), get('/v1/requests?state=open&limit=20'),
       order.signed?.set_aside && readBin(context), readFreeze(context),
     ]);
+    successor ??= await readSuccessor(get, now.status);
     if (!same(fromBase64(now.document), order.payload)) order.refused = 'The service shows another request than a moment ago.';
     if (answered === answeredBefore) request = asSigned(now, order); // or it would show the time before the change
     policy = rules;
     freeze = frozen;
-    stay = bin?.guests.find(g => g.nonce === nonce);
+    recycled = bin?.guests ?? [];
     next = open.requests.filter(r => r.nonce !== nonce && !r.status?.blocked && r.may_sign.includes(me));
     draw();
-    return (isSubmitted(request) && isRunning(opOf(request))) ||
-      request.obstacles?.length > 0; // people remove obstacles on the host
+    return accountOf(request).is === 'running' || request.obstacles?.length > 0; // people remove obstacles on the host
   }
 
   function draw() {
-    const { headline, lead, body } = isSubmitted(request) && request.status?.outcome !== 'declined' ? carriedOut() : asked();
+    stay = recycled.map(keep.updated).find(g => g.nonce === nonce);
+    const account = accountOf(request);
+    const { headline, lead, body } = isOpen(request) ? asked(account) : hasRun(request) ? carriedOut(account) : ended(account);
     context.title(headline);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
@@ -112,7 +115,7 @@ export async function show(place, [nonce], context) {
         !deciding && inBin,
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
         again.said(),
-        keep.said(),
+        keep.said(recycled),
         order.signed && orderFrame(order, { label, seals: !open && seals(request), decided: !open }),
         first && element('section', { key: 'shutdown' }, orderFrame(first, { label: 'This comes first', decided: !open })),
         open && [
@@ -141,43 +144,53 @@ export async function show(place, [nonce], context) {
     return `${listText(hasReader ? ['You', ...others] : others)} ${others.length === 1 && !hasReader ? 'has' : 'have'} approved.`;
   }
 
-  function asked() {
-    const { outcome, ended_by: by } = request.status ?? {};
+  // asked shows an open request.
+  function asked(account) {
     return {
-      headline: !isOpen(request) ? newsText({ ...request, state: 'voided' })
-        : !approved() && !stranded() ? `${orderText(request)}?`
+      headline: !approved() && !stranded() ? `${orderText(request)}?`
         : stay && (stay.since || !stranded()) ? `${targetText(request)} is in the recycle bin`
         : request.status?.blocked || stranded() ? `${orderText(request)}: the request can’t run`
         : holdText(request) || request.status?.waits_for === 'approval' ? `${orderText(request)}: the request is held back`
-        : newsText({ ...request, state: 'approved' }),
+        : account.headline,
       lead: [
         mayHaveRun(request) && `${mayHaveRunText} `,
-        !isOpen(request) && outcome !== 'expired' && (by || !mayHaveRun(request)) &&
-          [by ? `${by} ${outcome} it ` : 'It ended ',
-            time(request.status?.ended_at ?? request.ended_at),
-            by ? `${quotedReason(request.why || request.status.why, ': ')}. ` : `: ${fullStop(request.why, request.name)} `],
         approved() && [
           `${haveApproved()} `,
           stay ? fateText(request.status) : waitsFor(request),
         ],
-        !isOpen(request) ? [`${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason)]
-          : request.by_agent && `${askerText(request)} requested it, and wrote the reason.`,
+        request.by_agent && `${account.requester} requested it, and wrote the reason.`,
         request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
-      body: isOpen(request) && warnings(request, guest, plan, approved() || stranded()),
+      body: warnings(request, guest, plan, approved() || stranded()),
+    };
+  }
+
+  // ended shows a request that is over, although no operation has ended it.
+  function ended(account) {
+    return {
+      headline: account.headline,
+      lead: [
+        endingText(account, successor), !stay && keepRemark(request),
+        `${account.requester} requested it `, time(request.made_at), ': ', element('q', {}, request.reason),
+      ],
+      body: account.attempt && storyLink(),
     };
   }
 
   // carriedOut shows how the operation is going, and then how it ended.
-  function carriedOut() {
-    const op = opOf(request), running = isRunning(op), unknown = op.indeterminate;
+  function carriedOut(account) {
+    const { is, headline, why, at } = account;
     return {
-      headline: newsText(op, unknown),
-      lead: running ? `${haveApproved()} It goes on, and you can close this page.`
-        : unknown ? ['The outcome is unknown. ', element('a', { href: `#/settle/${nonce}` }, 'Settle it')]
-        : named(whyText(op, request.name), request) || `Its outcome was recorded ${relativeText(Date.parse(op.since))}.`,
-      body: [steps(request, op), element('p', { key: 'story' }, element('a', { href: `#/op/${nonce}` }, 'Everything that happened'))],
+      headline,
+      lead: is === 'running' ? `${haveApproved()} It goes on, and you can close this page.`
+        : request.status?.waits_for === 'settlement' ? ['The outcome is unknown. ', element('a', { href: `#/settle/${nonce}` }, 'Settle it')]
+        : named(why, request) || (at && `Its outcome was recorded ${relativeText(Date.parse(at))}.`),
+      body: [steps(request, account), storyLink()],
     };
+  }
+
+  function storyLink() {
+    return element('p', { key: 'story' }, element('a', { href: `#/op/${nonce}` }, 'Everything that happened'));
   }
 
   // declines reports whether the page offers Decline. A guest in the recycle bin has Keep once nothing is left to approve.
@@ -262,7 +275,7 @@ export async function show(place, [nonce], context) {
   // explain shows why a change has failed, and how the request stands now: a colleague may have ended it.
   async function explain(problem, done) {
     const lost = problem.status === 0 || problem.status === 429 || problem.status >= 500; // it may have been taken
-    const isCurrent = problem.status !== undefined && await look().then(() => true, () => false);
+    const isCurrent = problem.status !== undefined && await context.look().then(() => true, () => false);
 
     state.said = textOf(problem, request.name);
     if (lost && isCurrent) state.said = done() || `${state.said} It is not on record yet. Sending it again is safe.`;
@@ -349,10 +362,12 @@ export function usersWarning({ plan, obstacles = [] }) {
 // warningNote shows warnings about a request, each with a title and more text. It skips those that don't apply.
 export function warningNote(request, warnings) {
   const all = warnings.filter(Boolean);
+  const isRepeated = (title, i) => i > 0 && all[i - 1].title === title;
   return all.length > 0 && element('section', { class: 'note look', key: 'warnings' }, icon('alert'),
     element('div', {},
-      all.map(({ title, more }) => [
-        title && element('h2', { key: title }, named(title, request)), more && element('p', { key: `${title} ${more}` }, plain(more)),
+      all.map(({ title, more }, i) => [
+        title && !isRepeated(title, i) && element('h2', { key: title }, named(title, request)),
+        more && element('p', { key: `${title} ${more}` }, plain(more)),
       ])));
 }
 
@@ -426,32 +441,28 @@ const nextForYou = next => next.length > 0 && element('section', { key: 'next' }
   element('ul', { class: 'links' },
     next.slice(0, 5).map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, orderText(r))))));
 
-// opOf returns how the operation of a submitted request stands, as the list of operations has it.
-export function opOf(request) {
-  const { answer, problem } = request.op ?? {};
-  const { class: cls, target } = request, detail = (answer ?? problem)?.detail;
-  const op = { class: cls, target, name: nameNow(detail) ?? request.name, detail, since: request.ended_at };
-  if (mayHaveRun(request)) op.status = request.status;
-  if (answer) return { ...op, state: answer.state, since: answer.since, indeterminate: answer.outcome === 'indeterminate' };
-  return { ...op, state: problem?.state ?? 'started', effect: problem?.effect, kind: problem?.reason };
+// hasRun reports whether a request's own operation is running, or has ended it.
+const hasRun = request => isSubmitted(request) && [undefined, 'succeeded', 'failed'].includes(request.status?.outcome) &&
+  request.status?.phase !== 'stranded';
+
+// keepRemark returns what the service adds to the reason for a keep, such as a disk that is missing.
+function keepRemark({ status, wait }) {
+  const reason = `${status?.why}; `;
+  return status?.ended_by && wait?.why?.startsWith(reason) && `${fullStop(wait.why.slice(reason.length))} `;
 }
 
-const isRunning = op => !op.indeterminate && ['started', 'launching', 'task-running'].includes(op.state);
-
-function steps(request, op) {
-  const sent = op.state !== 'started' && op.state !== 'failed' && !mayHaveRun(op);
-  const running = isRunning(op);
-  const { word, sign, colour } = outcomeOf(op, op.indeterminate);
+function steps(request, { is, word, sign, colour, at, authority }) {
+  const { phase, waits_for: need } = request.status ?? {};
+  const sent = is === 'succeeded' || (phase === 'running' && need !== 'launch');
   const step = (key, style, sign, text, at, current) =>
     element('li', { key, class: style, 'aria-current': current && 'step' }, icon(sign, 'mark'), element('b', {}, text),
       at && time(at, 'seconds'));
   return element('section', { key: 'steps' }, element('ol', { class: 'steps' },
-    request.standing ? step('signed', 'safe', 'done', `Removed ${underOrderOf(request.standing.signed_by)}`, request.made_at)
-      : step('signed', 'safe', 'done', `Approved by ${listText(request.approvals.map(a => a.person))}`, request.approvals.at(-1)?.at),
-    sent && step('same', 'safe', 'done', op.target.guest ? 'Still the same machine' : 'Nothing has changed'),
-    running ? step('now', 'yours', 'running',
-      op.state === 'started' ? 'Looking at the target again' : 'Proxmox VE is working on it', undefined, true)
-      : step('end', colour, sign, word, op.since)));
+    authority && (request.standing ? step('signed', 'safe', 'done', `Removed ${authority}`, request.made_at)
+      : step('signed', 'safe', 'done', capital(authority), request.approvals.at(-1)?.at)),
+    sent && step('same', 'safe', 'done', request.target.guest ? 'Still the same machine' : 'Still what people signed for'),
+    is === 'running' ? step('now', 'yours', 'running', sent ? 'Proxmox VE is working on it' : 'Looking at the target again', undefined, true)
+      : step('end', colour, sign, word, at)));
 }
 
 const alike = (a, b) => a.toLowerCase() === b.toLowerCase();

@@ -13,6 +13,7 @@ import { passkeysOf, sign } from '../order/signing.js';
 import { canonical } from '../order/strict.js';
 import { claimWords } from '../order/words.js';
 import { pause } from '../live.js';
+import { targetFact } from '../opfacts.js';
 import { reasonField } from '../reason.js';
 import { time, instantText } from '../time.js';
 import { fullStop, listText, named, orderText, plain, questionText, targetText } from '../words.js';
@@ -24,7 +25,7 @@ export async function show(place, [nonce], context) {
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, hasSigned: false };
-  const typed = {}; // the reader's own input. Nothing else ever writes to it.
+  const { typed } = context; // the reader's own input. Nothing else ever writes to it.
   let item, answers, policy, roles, order;
 
   await context.follow(look);
@@ -78,7 +79,7 @@ export async function show(place, [nonce], context) {
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)),
-          element('p', { class: 'lead' }, whyInFlight(item))),
+          element('p', { class: 'lead' }, item.target.guest && `${targetFact(item)}. `, whyInFlight(item))),
         state.draft && disagreement(),
         !state.draft && [otherAnswers(), advice()],
         state.draft
@@ -252,7 +253,8 @@ export async function show(place, [nonce], context) {
     const field = (name, value, wide) => element('div', { class: wide && 'all' }, element('dt', {}, name), element('dd', {}, value));
     return element('article', { class: 'order', key: 'order' },
       element('header', {}, element('small', {}, 'What you sign'), claims[said.effect].text),
-      element('div', {}, element('h3', {}, 'The operation'), element('p', { class: 'ink' }, named(orderText(item), item))),
+      element('div', {}, element('h3', {}, 'The operation'), element('p', { class: 'ink' }, named(orderText(item), item)),
+        item.target.guest && element('p', {}, targetFact(item))),
       warning && element('div', {}, element('h3', { class: 'lost' }, 'This may be wrong'), element('p', {}, `writ sees that ${warning}.`)),
       element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'),
         element('blockquote', {}, `“${said.reason}”`)),
@@ -359,7 +361,7 @@ export async function show(place, [nonce], context) {
       if (context.signal.aborted) return;
       const lost = problem.status === 0 || problem.status >= 500;
       state.said = textOf(problem) + (lost ? ' Try again: it can’t be settled twice.' : '');
-      if (problem.status !== undefined) await look().catch(() => {}); // the view follows the record, and tries again
+      if (problem.status !== undefined) await context.look().catch(() => {}); // the view follows the record, and tries again
     }
     state.busy = '';
     draw();

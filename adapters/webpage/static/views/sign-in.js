@@ -3,6 +3,7 @@
 
 import { element, icon, renew } from '../element.js';
 import { textOf } from '../api.js';
+import { askFirst } from '../confirm.js';
 import { proveWithPasskey, whyNoPasskeys } from '../passkey.js';
 
 export async function show(place, [secret, next], context) {
@@ -24,7 +25,7 @@ export async function show(place, [secret, next], context) {
     button.disabled = true;
     history.replaceState({ ...history.state, hasLink: false }, '');
     try {
-      await context.post('/v1/session', { secret });
+      await useLink();
     } catch (problem) {
       // The reader may be signed in already, by another link, or the service may not require
       // sign-in.
@@ -37,6 +38,18 @@ export async function show(place, [secret, next], context) {
     const invited = { you: '#/you', terminal: '#/you/terminal' }; // an invitation leads to the passkeys
     history.replaceState(history.state, '', '#/'); // Back must not return to the sign-in
     context.restart(Object.hasOwn(invited, next) ? invited[next] : wanted.take());
+  }
+
+  // useLink offers to sign out first if the browser is signed in as another person. The service hasn't used the link up then.
+  async function useLink() {
+    const problem = await context.post('/v1/session', { secret }).then(() => undefined, error => error);
+    if (!problem) return;
+    if (problem.status !== 409) throw problem;
+
+    const about = { question: 'Sign out first?', more: textOf(problem), yes: 'Sign out and continue', isHarmless: true };
+    if (!await askFirst(about, context.signal)) throw problem;
+    await context.remove('/v1/session', { caller: '' });
+    await context.post('/v1/session', { secret }, { caller: '' });
   }
 }
 

@@ -7,6 +7,7 @@ import { element, icon, renew, reveal } from '../element.js';
 import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
 import { effectOn, freezeNote, readFreeze } from '../frozen.js';
 import { callEach } from '../keepmany.js';
+import { toldOnce } from '../once.js';
 import { isAboutBackups } from '../phrases.js';
 import { knownObstacles, uncheckedWarning } from '../present.js';
 import { base64 } from '../order/bytes.js';
@@ -19,7 +20,7 @@ import { dayText, time } from '../time.js';
 import {
   askerText, comingDay, countText, fullStop, interruptionOf, isOpen, lacksApproval, listText, obstacleOf, targetText,
 } from '../words.js';
-import { lacksShutdown, opOf, readRequest, standing, usersWarning, warningNote } from './request.js';
+import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
 
 export async function show(place, [list], context) {
   const { get, post, session } = context;
@@ -92,12 +93,12 @@ export async function show(place, [list], context) {
       Object.assign(state, { busy: `Declining: ${++sent} of ${open.length}…`, signature: undefined });
       if (!context.signal.aborted) draw();
       await insist(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; },
-        problem => failed.push(`${targetText(entry.request)}: ${textOf(problem, entry.request.name)}`));
+        problem => failed.push({ order: entry.request, text: `${targetText(entry.request)}: ${textOf(problem, entry.request.name)}` }));
     });
     if (context.signal.aborted) return false;
     Object.assign(state, {
       busy: '',
-      said: failed.length > 0 ? `Not declined: ${failed.join(' ')}`
+      said: failed.length > 0 ? `Not declined: ${toldOnce(failed).join(' ')}`
         : `You declined ${countText(open.length, 'request', 'requests').toLowerCase()}.`,
     });
     draw();
@@ -136,7 +137,7 @@ export async function show(place, [list], context) {
             element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
         open.length > 0 && freezeNote(freeze, effectOn(open.map(({ request }) => request))),
         section(open.length > 0 ? 'No longer part of this' : 'What became of each',
-          others.map(({ request }) => outcomeRow(request, opOf(request), me))),
+          others.map(({ request }) => outcomeRow(request, me))),
         first.length > 0 && element('section', { class: 'note look', key: 'first' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Read this first'), first.map(text => element('p', { key: text }, text)))),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
