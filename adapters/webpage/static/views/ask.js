@@ -4,13 +4,15 @@ import { textOf } from '../api.js';
 import { askFirst } from '../confirm.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, stateText } from '../facts.js';
+import { fieldsOf, labelIn, noteInput, offersOf, valueIn } from '../form.js';
+import { readBackups, readStorages } from '../offers.js';
 import { classes, parameters } from '../order/classes.js';
 import { tidyReason } from '../order/text.js';
 import { totalSize } from '../order/words.js';
 import { decodeObstacle, isStillRunning } from '../phrases.js';
 import { reasonField } from '../reason.js';
 import { dayText } from '../time.js';
-import { guestState, listText, obstacleOf, targetText, unfit } from '../words.js';
+import { askerText, guestState, isOpen, listText, obstacleOf, orderText, targetText, unfit } from '../words.js';
 
 // Classes whose description is too short for a list.
 const verbs = {
@@ -28,11 +30,23 @@ const pools = {
   disk: 'A whole disk, such as /dev/sdb',
 };
 
+// The labels of the parameters that people type. The command line's longer text becomes the hint.
+const labels = {
+  archive: 'Backup', storage: 'Storage', snapshot: 'Snapshot', timeout: 'Timeout', bwlimit: 'Bandwidth limit', guest_name: 'New name',
+  memory: 'Memory', cores: 'Cores', sockets: 'Sockets',
+};
+
+// Few requests need these, so they are under More.
+const rare = ['bwlimit', 'guest_name', 'memory', 'cores', 'sockets'];
+
 export async function show(place, [type, vmid], context) {
-  const { get, post, session } = context;
-  const state = { class: 'guest-destroy', busy: false, said: [], plan: undefined, shutDown: false, days: 0 };
-  const draft = {}; // the reason
+  const { get, post, session, typed } = context;
+  const { text, select, tick, offer } = fieldsOf(typed);
+  const state = { busy: false, said: [], isRefused: false };
   let guests = [], unlisted = ''; // why there is no list
+  let known = {}; // about one operation on one target: its plan, the target's open requests, and offers for some parameters
+  let previewing = new AbortController();
+  context.signal.addEventListener('abort', () => previewing.abort());
   // A click on a button ends the input before it. If the page changed before the click is complete, it would miss the button.
   let released = Promise.resolve();
   place.addEventListener('pointerdown', () => {
@@ -40,135 +54,211 @@ export async function show(place, [type, vmid], context) {
       ['pointerup', 'pointercancel']
         .forEach(end => addEventListener(end, () => setTimeout(done), { once: true, signal: context.signal })));
   }, { signal: context.signal });
+
   context.title('Request an operation');
+  typed.class ??= 'guest-destroy';
+  typed.type ??= type;
   await context.follow(async () => {
     ({ guests, unlisted = '' } = await get('/v1/guests').catch(problem => {
       if (problem.status === 0) throw problem;
       return { guests: [], unlisted: textOf(problem) }; // callers that can't list guests type the number
     }));
+    if (vmid) typed.guest ??= guests.filter(g => g.vmid === Number(vmid)).map(namesOf(guests))[0] ?? vmid;
     draw();
     return guests.length === 0;
   });
-  if (vmid) {
-    place.querySelector('[name=guest]').value = guests.filter(g => g.vmid === Number(vmid)).map(namesOf(guests))[0] ?? vmid;
-    preview();
+  preview();
+
+  // listed returns the guest that the reader has named, if the list has it.
+  function listed() {
+    return guestsCalled(typed.guest?.trim(), guests)[0];
+  }
+
+  function actsOnGuest() {
+    return classes.find(c => c.name === typed.class).on.includes('qemu');
+  }
+
+  // mayBeRunning doesn't rest on an obstacle alone, because the option force removes that.
+  function mayBeRunning() {
+    const { plan } = known;
+    if (plan) return plan.obstacles.some(isRunning) || plan.stops.length > 0;
+    return Boolean(typed.guest) && listed()?.state !== 'stopped';
+  }
+
+  // offered returns the parameters that the service accepts for the target, as far as its kind is known.
+  function offered(shutsDown) {
+    const kind = actsOnGuest() ? listed()?.type ?? (guests.length === 0 && (typed.type ?? 'qemu'))
+      : typed.class === 'storage-wipe' && (typed.kind ?? 'zfs');
+    const named = classes.filter(c => c.name === typed.class);
+    const { params } = named.find(c => c.on.includes(kind)) ?? named[0];
+
+    const waits = known.plan?.wait?.recycle_bin || typed.days > 0; // a running container can't wait
+    const isUseless = name => typed.class === 'guest-destroy' && name === 'force' && (waits || shutsDown);
+    const fitting = params.filter(p => (!p.on || !kind || p.on.includes(kind)) && !isUseless(p.name));
+    return fitting.filter(p => fitting.find(first => first.name === p.name) === p);
   }
 
   function draw() {
-    const about = classes.filter(c => c.name === state.class), onGuest = about[0].on.includes('qemu');
-    const kind = state.plan?.target.guest.type;
-    const names = [...new Set(about.flatMap(c => c.params.filter(p => !p.on || !kind || p.on.includes(kind)).map(p => p.name)))];
-    const required = name => about[0].params.find(p => p.name === name)?.required;
-    const ticks = names.filter(name => parameters[name].is === 'truth');
-    const running = needStopped.includes(state.class) && state.plan?.obstacles.some(isRunning);
+    const running = needStopped.includes(typed.class) && mayBeRunning(), shutsDown = running && typed.shut_down;
+    const params = offered(shutsDown);
+    const ticks = params.filter(p => parameters[p.name].is === 'truth'), texts = params.filter(p => !ticks.includes(p));
+    const onchange = event => {
+      noteInput(typed, event);
+      preview();
+    };
+    const onsubmit = event => {
+      event.preventDefault();
+      ask(event.target);
+    };
+
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, 'Request an operation'),
           element('p', { class: 'lead' }, 'Nothing is lost until it is approved.',
-            state.class === 'guest-destroy' && ' If the policy has a recycle bin, the guest can go there at once.')),
-        element('form', { key: 'form', onchange: event => preview(event.currentTarget), onsubmit: event => {
-          event.preventDefault();
-          ask(new FormData(event.target));
-        } },
+            typed.class === 'guest-destroy' && ' If the policy has a recycle bin, the guest can go there at once.')),
+        element('form', { key: 'form', oninput, onchange, onsubmit },
           // A host-call has no target, and only comes from the gateway.
-          field('class', 'Operation', element('select', { name: 'class', onchange: event => { state.class = event.target.value; draw(); } },
-            [...new Set(classes.filter(c => !c.benign && c.on.length > 0).map(c => c.name))].map(name => element('option', { value: name }, verbOf(name))))),
-          onGuest ? guestFields() : otherFields(state.class),
-          names.filter(name => !ticks.includes(name)).map(name => parameter(state.class, name, required(name))),
-          reasonField(draft, { hint: 'One line, for approvers and the record' }),
-          field('days', 'In how many days?',
-            input('days', { type: 'number', min: 0, max: 3650, placeholder: 'Once it is approved', oninput: event => {
-              state.days = Number(event.target.value);
-              draw();
-            } }), 'Until then, declining the request keeps everything'),
+          select('class', 'Operation',
+            [...new Set(classes.filter(c => !c.benign && c.on.length > 0).map(c => c.name))].map(name => [name, verbOf(name)])),
+          actsOnGuest() ? guestFields() : otherFields(),
+          texts.filter(p => !rare.includes(p.name)).map(parameter),
+          reasonField(typed, { hint: 'One line, for approvers and the record' }),
+          text('days', 'In how many days?', {
+            type: 'number', min: 0, max: 3650, placeholder: 'Once it is approved',
+            hint: 'Until then, declining the request keeps everything',
+          }),
           (running || ticks.length > 0) && element('fieldset', { key: 'options' }, element('legend', {}, 'Options'),
-            running && [
-              tick('shut_down', 'Shut it down first'),
-              state.shutDown && tick('force_stop', labelOf('guest-shutdown', 'force_stop')),
-            ],
-            ticks.map(name => tick(name, labelOf(state.class, name)))),
+            running && tick('shut_down', 'Shut it down first'),
+            shutsDown && tick('force_stop', aboutParameter('guest-shutdown', 'force_stop')),
+            ticks.map(({ name }) => tick(name, aboutParameter(typed.class, name)))),
           element('details', { key: 'more' }, element('summary', {}, 'More'),
             element('div', { class: 'column' },
-              field('valid_for', 'Expires after', input('valid_for', { placeholder: '1d' }),
-                'Such as 8h or 2d, as long as the role allows'),
-              field('role', 'Role that approves', input('role'), 'Without one, the role that needs the fewest people'),
-              onGuest && tick('strict', 'Any change of the guest’s configuration ends the request'))),
-          element('div', { key: 'effects', class: 'if-narrow' }, state.plan && effects(state)),
+              texts.filter(p => rare.includes(p.name)).map(parameter),
+              text('valid_for', 'Expires after', { placeholder: '1d', hint: 'Such as 8h or 2d, as long as the role allows' }),
+              text('role', 'Role that approves', { hint: 'Without one, the role that needs the fewest people' }),
+              actsOnGuest() && tick('strict', 'Any change of the guest’s configuration ends the request'))),
+          element('div', { key: 'effects', class: 'if-narrow' }, effects(known, typed.days, shutsDown)),
           element('p', { key: 'send' },
             element('button', { class: 'first', disabled: state.busy },
               state.busy ? 'Looking at the target…' : 'Send the request'))),
         element('p', { role: 'status', key: 'said' }, state.said)),
-      element('aside', { class: 'if-wide' }, state.plan && effects(state)));
+      element('aside', { class: 'if-wide' }, effects(known, typed.days, shutsDown)));
+  }
+
+  function oninput(event) {
+    noteInput(typed, event);
+    if (state.isRefused) Object.assign(state, { said: [], isRefused: false }); // that was about another input
+    if (event.target.name === 'days') draw();
+    if (event.target.name !== 'guest') return;
+
+    for (const name of ['archive', 'storage']) delete typed[offersOf(name)]; // those were another guest's
   }
 
   function guestFields() {
     const nameOf = namesOf(guests);
     return [
-      field('guest', 'Guest', input('guest', { required: true, list: 'guests' }), 'Its name or its number'),
+      text('guest', 'Guest', { required: true, list: 'guests', hint: 'Its name or its number' }),
       element('datalist', { id: 'guests', key: 'list' },
         guests.map(g =>
           element('option', { value: nameOf(g) }, nameOf(g) === g.name ? `${g.vmid} on ${g.node}` : `${g.name} on ${g.node}`))),
-      guests.length === 0 && field('type', 'Type', element('select', { name: 'type' },
-        element('option', { value: 'qemu' }, 'Virtual machine'),
-        element('option', { value: 'lxc', selected: type === 'lxc' }, 'Container'))),
+      guests.length === 0 && select('type', 'Type', [['qemu', 'Virtual machine'], ['lxc', 'Container']]),
     ];
   }
 
-  // preview shows what the operation would do, as soon as it is known which guest is meant.
-  async function preview(form = place.querySelector('form')) {
-    const asked = new FormData(form);
-    state.shutDown = asked.has('shut_down');
-    try {
-      const { class: cls, target: { guest }, params } = intentOf(asked, guests, unlisted);
-      if (!guest) throw new Error();
-      if (state.shutDown) delete params.force_stop; // it is the shutdown's
-      const query = new URLSearchParams({ class: cls, ...guest, ...params });
-      query.set('as_request', 'true');
-      if (asked.get('role').trim()) query.set('role', asked.get('role').trim());
-      const [plan, stay] = await Promise.all([get(`/v1/plan?${query}`), stayOf({ class: cls, target: { guest } })]);
-      state.plan = { ...plan, stay, name: guests.find(g => g.vmid === guest.vmid)?.name };
-    } catch {
-      state.plan = undefined; // incomplete, or this caller can't see it
+  function otherFields() {
+    return [
+      typed.class === 'storage-wipe' ? [select('kind', 'Type', Object.entries(pools)), text('object', 'Name', { required: true })]
+        : text('object', 'Volume', { required: true, hint: 'Its id, such as local-lvm:vm-105-disk-1' }),
+      text('node', 'Node', { required: true }),
+    ];
+  }
+
+  function parameter({ name, required }) {
+    const label = labels[name] ?? name, offers = known.offers?.[name];
+    const hint = [required && 'Required', aboutParameter(typed.class, name), offers?.hint].filter(Boolean).join('. ');
+    if (offers) {
+      const none = required ? 'Choose' : 'Where each disk was';
+      return offer(name, label, offers.options, { required, hint, none, other: `Another ${label.toLowerCase()}` });
     }
+
+    const isNumber = parameters[name].is === 'whole';
+    return text(name, label, { required, hint, type: isNumber ? 'number' : 'text', min: isNumber && 1 });
+  }
+
+  async function redraw(signal) {
     await released;
-    if (!context.signal.aborted) draw();
+    if (!signal.aborted) draw();
   }
 
-  // stayOf returns the guest in the recycle bin that a request would destroy, if its own request still stands.
-  async function stayOf({ class: cls, target: { guest } }) {
-    if (cls !== 'guest-destroy') return undefined;
-    const { guests: waiting } = await get('/v1/bin');
-    return waiting.find(g => g.target.guest.vmid === guest.vmid && ['entering', 'waiting', 'due'].includes(guestState(g)));
+  // preview shows what the operation would do, as soon as its target is known. It ends the previous preview, whose answers may be slower.
+  async function preview() {
+    previewing.abort();
+    previewing = new AbortController();
+    const { signal } = previewing, read = path => get(path, { signal });
+
+    const subject = JSON.stringify(['class', 'guest', 'type', 'kind', 'object', 'node'].map(name => typed[name]));
+    if (subject !== known.subject) known = { subject };
+    await redraw(signal);
+    if (signal.aborted) return;
+
+    const form = new FormData(place.querySelector('form')), intent = intentIfComplete(form, guests);
+    if (!intent) return;
+
+    known.offering ??= addOffers(known, intent);
+    const [plan, open] = await Promise.all([readPlan(read, intent, form), openRequestsOn(read, intent.target).catch(() => [])]);
+    if (signal.aborted) return;
+
+    Object.assign(known, { intent, plan, open, name: listed()?.name });
+    await redraw(signal);
   }
 
-  // mayReplace asks before a request ends an earlier one. It reads the recycle bin again, because the preview may be old.
-  async function mayReplace(intent) {
-    const stay = await stayOf(intent);
-    if (!stay) return true;
+  // addOffers reads the backups and storages from which the reader can choose.
+  async function addOffers(to, { class: cls, target: { guest } }) {
+    const { params, restores } = classes.find(c => c.name === cls);
+    if (!params.some(p => p.name === 'storage')) return;
 
-    const question = `Replace the request for ${targetText(stay)}?`;
-    return askFirst({ question, more: replacement(stay), yes: 'Replace it' }, context.signal);
+    const content = !restores ? 'backup' : guest.type === 'lxc' ? 'rootdir' : 'images';
+    const looking = { options: [], hint: 'Looking for some to choose from…' };
+    to.offers = { archive: looking, storage: looking };
+    await redraw(context.signal);
+
+    const [archive, storage] = await Promise.all([restores && readBackups(get, guest), readStorages(get, listed()?.node, content)]);
+    to.offers = { archive, storage };
+    await redraw(context.signal);
   }
 
-  async function ask(form) {
+  // mayReplace asks before a request ends an earlier one. It reads the open requests again, because the preview may be old.
+  async function mayReplace(intent, days) {
+    const earlier = replacedBy(intent, days, known.plan, await openRequestsOn(get, intent.target));
+    if (!earlier) return true;
+
+    const question = `Replace the request for ${targetText(earlier)}?`;
+    return askFirst({ question, more: replacement(earlier), yes: 'Replace it' }, context.signal);
+  }
+
+  async function ask(fields) {
     if (state.busy) return;
-    const began = Date.now();
+    const began = Date.now(), form = new FormData(fields), name = form.get('guest')?.trim(), days = Number(form.get('days'));
     try {
       const body = { intent: intentOf(form, guests, unlisted), reason: tidyReason(form.get('reason')) };
       for (const name of ['valid_for', 'role']) if (form.get(name)?.trim()) body[name] = form.get(name).trim();
       for (const name of ['strict', 'shut_down']) if (form.get(name)) body[name] = true;
-      if (isOwnName(form.get('guest')?.trim())) body.expect = { name: form.get('guest').trim() }; // the list of guests may be old
-      if (Number(form.get('days')) > 0) body.in = `${form.get('days')}d`;
+      if (isOwnName(name)) body.expect = { name }; // the list of guests may be old
+      if (days > 0) body.in = `${days}d`;
       Object.assign(state, { busy: true, said: [] });
       draw();
-      if (await mayReplace(body.intent)) {
-        context.go(`#/request/${(await post('/v1/requests', body)).nonce}`);
+      if (await mayReplace(body.intent, days)) {
+        const { nonce } = await post('/v1/requests', body);
+        for (const name of Object.keys(typed)) if (name !== 'class') delete typed[name]; // Back must not offer it again
+        context.go(`#/request/${nonce}`);
         return;
       }
     } catch (problem) {
       if (context.signal.aborted) return;
-      state.said = [textOf(problem, form.get('guest')?.trim())];
-      if (problem.status === 0 || problem.status >= 500) state.said.push(' ', await whatBecame(form, began));
+      state.said = [inFormWords(problem, fields, name)];
+      state.isRefused = !(problem.status === 0 || problem.status >= 500);
+      if (state.isRefused) preview(); // the guest may have changed, and need another option
+      else state.said.push(' ', await whatBecame(form, began));
     }
     state.busy = false;
     if (!context.signal.aborted) draw();
@@ -193,25 +283,66 @@ export async function show(place, [type, vmid], context) {
 const needStopped = ['guest-destroy', 'restore-overwrite'];
 const isRunning = obstacle => isStillRunning(decodeObstacle(obstacle));
 
-// replacement says what a new request does to that of a guest in the recycle bin.
-function replacement(stay) {
-  const loss = stay.standing ? 'The new one needs approvals.' : stay.signed > 0 && 'Its approvals then no longer count.';
+// readPlan returns undefined if the request is incomplete, or this caller can't see its plan.
+async function readPlan(get, { class: cls, target: { guest }, params }, form) {
+  if (!guest) return undefined;
+
+  const query = new URLSearchParams({ class: cls, ...guest, ...params, as_request: true });
+  if (form.has('shut_down')) query.delete('force_stop'); // it is the shutdown's
+  if (valueIn(form, 'role')) query.set('role', valueIn(form, 'role'));
+  return get(`/v1/plan?${query}`).catch(() => undefined);
+}
+
+// openRequestsOn lists the open requests for a guest or a volume.
+async function openRequestsOn(get, { guest, volume }) {
+  if (!guest && !volume) return [];
+
+  const { requests } = await get(`/v1/requests?state=open&limit=200${guest ? `&guest=${guest.vmid}` : ''}`);
+  return requests.filter(r => isOpen(r) && (guest ? r.target.guest?.vmid === guest.vmid : r.target.volume === volume));
+}
+
+// replacedBy returns the open request that a new one would end. A target only waits for one request, so a new one that waits replaces it.
+// Without a plan, a destroy may wait in the recycle bin.
+function replacedBy({ class: cls }, days, plan, open) {
+  const earlier = open.find(r => ['entering', 'waiting', 'due'].includes(guestState(r)));
+  const hasDay = days > 0 && [...needStopped, 'volume-delete'].includes(cls);
+  const goesToBin = cls === 'guest-destroy' && (earlier?.set_aside || plan?.wait?.recycle_bin !== false);
+  return hasDay || goesToBin ? earlier : undefined;
+}
+
+// replacement says what a new request does to an earlier one.
+function replacement(earlier) {
+  const loss = earlier.standing ? 'The new one needs approvals.' : earlier.approvals.length > 0 && 'Its approvals then no longer count.';
+  const whose = askerText(earlier).replace(/,$/, '');
   return [
-    `${targetText(stay)} is already in the recycle bin. A new request ends `,
-    element('a', { href: `#/request/${stay.nonce}` }, 'its present request'), '. ', loss,
+    `${targetText(earlier)} ${earlier.set_aside ? 'is already in the recycle bin' : 'already waits for its day'}. A new request ends `,
+    element('a', { href: `#/request/${earlier.nonce}` }, `the one by ${whose}`), '. ', loss,
   ];
 }
 
-function effects({ plan, shutDown, days }) {
-  const { wait, stay } = plan;
+// effects is the preview. Readers who can't see a plan still learn of the open requests.
+function effects({ intent, plan, open = [], name }, days, shutsDown) {
+  if (!plan && open.length === 0) return undefined;
+
+  const earlier = replacedBy(intent, days, plan, open);
+  const link = r => element('p', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, orderText(r)), `, by ${askerText(r)}`);
+  return element('section', { key: 'effects' }, element('h2', {}, 'What this would do'), factList([
+    ...plan ? planFacts({ ...plan, name }, days, shutsDown, earlier?.set_aside) : [],
+    ['Replaces', earlier && replacement(earlier)],
+    ['Already requested', open.filter(r => r !== earlier).map(link)],
+  ]));
+}
+
+function planFacts(plan, days, shutsDown, isInBin) {
+  const { wait } = plan;
   const day = Math.max(days > 0 ? Date.now() + days * 86_400_000 : 0, wait?.recycle_bin ? Date.parse(wait.until) : 0);
-  const isWritsMark = obstacle => stay && decodeObstacle(obstacle).field === 'protection';
+  const isWritsMark = obstacle => isInBin && decodeObstacle(obstacle).field === 'protection';
   const size = totalSize(plan.takes_away), snapshots = plan.takes_away.filter(i => i.kind === 'snapshot').length;
   const lost = [
     size === 'unknown size' ? 'Data of unknown size' : size,
     snapshots > 0 && `${snapshots} snapshot${snapshots === 1 ? '' : 's'}`,
   ].filter(Boolean);
-  return element('section', { key: 'effects' }, element('h2', {}, 'What this would do'), factList([
+  return [
     [
       'Guest',
       element('a', { href: `#/guest/${plan.target.guest.vmid}` }, plan.name || plan.target.guest.vmid),
@@ -222,54 +353,70 @@ function effects({ plan, shutDown, days }) {
     ['Backup', backupFact(plan)],
     ['Recycle bin', wait && (wait.recycle_bin ? 'Yes' : stateText('harm', 'No', ': there is no undo'))],
     ['Kept until', day > 0 && dayText(new Date(day))],
-    ['Replaces', stay && replacement(stay)],
     [
       'In the way',
-      plan.obstacles.filter(o => !(shutDown && isRunning(o)) && !isWritsMark(o))
+      plan.obstacles.filter(o => !(shutsDown && isRunning(o)) && !isWritsMark(o))
         .map(o => element('p', {}, stateText('look', inShort(obstacleOf(o, plan))))),
     ],
-  ]));
+  ];
 }
 
 const inShort = ({ title, more }) => title === unfit ? more : title;
-const input = (name, more) => element('input', { name, autocomplete: 'off', ...more });
-const field = (name, label, control, hint) =>
-  element('label', { key: name }, label, control, hint && element('span', { class: 'hint' }, hint));
-const tick = (name, label) =>
-  element('label', { class: 'choice', key: name }, element('input', { type: 'checkbox', name, value: 'true' }), ` ${label}`);
 
-const parameter = (about, name, required) =>
-  field(name, labelOf(about, name),
-    input(name, {
-      required, type: parameters[name].is === 'whole' ? 'number' : 'text', min: parameters[name].is === 'whole' && 1,
-    }));
-
-// labelOf returns what the command line says about a parameter of a class: 'guest-destroy of a
+// aboutParameter returns what the command line says about a parameter of a class: 'guest-destroy of a
 // container: stop it first.'
-function labelOf(about, name) {
+function aboutParameter(about, name) {
   const said = parameters[name].doc.replace(/\.$/, '').split('; ').find(part => part.split(': ')[0].includes(about)) ?? `: ${name}`;
   const [whom, ...what] = said.split(': '), text = what.join(': ');
   const of = / of (an? .*)$/.exec(whom);
   return text[0].toUpperCase() + text.slice(1) + (of ? ` (${of[1]})` : '');
 }
 
-const otherFields = name => [
-  name === 'storage-wipe' &&
-    field('kind', 'Type',
-      element('select', { name: 'kind' }, Object.entries(pools).map(([value, text]) => element('option', { value }, text)))),
-  field('object', name === 'storage-wipe' ? 'Name' : 'Volume', input('object', { required: true }),
-    name !== 'storage-wipe' && 'Its id, such as local-lvm:vm-105-disk-1'),
-  field('node', 'Node', input('node', { required: true })),
-];
+// inFormWords says what went wrong, and names the form's own field for each of the API's.
+function inFormWords(problem, form, guestName) {
+  const errors = problem.errors?.length > 0 ? problem.errors : [errorIn(problem)];
+  return errors.map(({ location, message }) => {
+    const label = labelIn(form, fieldAt(location, form));
+    const text = textOf({ message }, guestName);
+    return label ? `${label.replace(/\?$/, '')}: ${text}` : text;
+  }).join(' ');
+}
+
+// errorIn finds the field of a refusal that lists none. It may begin with one, and only the target can be missing.
+function errorIn({ message, reason, location }) {
+  const { field, text } = decodeObstacle(message);
+  if (/^(params|target)\./.test(field)) return { location: field, message: text };
+  return { location: location ?? (reason === 'not-found' ? 'target' : ''), message };
+}
+
+// fieldAt returns the name of the form's field for a location in the API's request.
+function fieldAt(location, form) {
+  const [first, member] = location.replace(/^(body\.)?(intent\.|document\.)?/, '').split('.');
+  if (first === 'params') return member;
+  if (first === 'in') return 'days';
+  if (first !== 'target' && first !== 'expect') return first;
+  return form.elements.guest ? 'guest' : member === 'node' ? 'node' : 'object';
+}
+
+const wrongTarget = message => Object.assign(new Error(message), { location: 'target' });
+
+function intentIfComplete(form, guests) {
+  try {
+    return intentOf(form, guests);
+  } catch {
+    return undefined; // sending it says why
+  }
+}
 
 function intentOf(form, guests, unlisted) {
-  const text = name => form.get(name)?.trim() ?? '', target = {}, params = {};
+  const text = name => valueIn(form, name), target = {}, params = {};
   const name = text('class');
   if (form.has('guest')) target.guest = guestOf(text('guest'), text('type'), guests, unlisted);
   else target.node = text('node');
   if (form.has('kind')) {
     const [kind, object] = [text('kind'), text('object')];
     const [group, ...rest] = object.split('/');
+    if (kind === 'lvmthin' && rest.length === 0) throw wrongTarget('A thin pool needs its volume group, as in pve/data.');
     if (kind === 'disk') target.disk = object;
     else target.pool = kind === 'lvmthin' ? { kind, name: rest.join('/'), volume_group: group } : { kind, name: object };
   } else if (form.has('object')) target.volume = text('object');
@@ -289,12 +436,14 @@ function namesOf(guests) {
   return ({ name, vmid }) => name && names.get(name) === 1 ? name : String(vmid);
 }
 
+const guestsCalled = (said, guests) => guests.filter(g => said && (String(g.vmid) === said || g.name === said));
+
 // guestOf finds the guest with this name or number. `unlisted` says why the list of guests is missing.
 function guestOf(said, type, guests, unlisted) {
-  const meant = guests.filter(g => String(g.vmid) === said || g.name === said);
-  if (meant.length > 1) throw new Error(`${meant.length} guests are called ${said}: ${meant.map(g => g.vmid).join(', ')}. Use the number.`);
+  const meant = guestsCalled(said, guests);
+  if (meant.length > 1) throw wrongTarget(`${meant.length} guests are called ${said}: ${meant.map(g => g.vmid).join(', ')}. Use the number.`);
   if (meant.length === 1) return { type: meant[0].type, vmid: meant[0].vmid };
   if (/^\d+$/.test(said)) return { type: type || 'qemu', vmid: Number(said) };
-  if (unlisted) throw new Error(`The guests can’t be listed, so use the number of ${said}. ${unlisted}`);
-  throw new Error(`No guest is called ${said}, or writ can’t see it.`);
+  if (unlisted) throw wrongTarget(`The guests can’t be listed, so use the number of ${said}. ${unlisted}`);
+  throw wrongTarget(`No guest is called ${said}, or writ can’t see it.`);
 }
