@@ -72,7 +72,7 @@ func TestWhatApproversRead(t *testing.T) {
 	}
 	reader.opensViews("", "ops", "guest/100", "guest/110", "guest/111", "guest/112", "record", "freeze", "people", "you", "ask")
 	for i := range get[int](reader, `document.querySelector('[name=class]').length`) {
-		get[bool](reader, fmt.Sprintf(`(s => (s.selectedIndex = %d, s.dispatchEvent(new Event('change'))))(document.querySelector('[name=class]'))`, i))
+		get[bool](reader, fmt.Sprintf(`(s => (s.selectedIndex = %d, s.dispatchEvent(new Event('change', {bubbles: true}))))(document.querySelector('[name=class]'))`, i))
 		reader.seesNoMissingValue("ask")
 	}
 	for name, lacksFile := range unseen {

@@ -57,6 +57,7 @@ func (s *site) sayingNoIsEasy(bob *person) {
 	bob.sees("Approve: destroy runner-0")
 	bob.until("sees Decline next to Sign", sideBySide)
 	bob.clicks("Decline")
+	bob.until("can confirm", `() => Boolean(document.querySelector('.first.decline:enabled'))`)
 	bob.looks("decline")
 	bob.clicks("Decline for good")
 	bob.sees("runner-0: the request was declined", "bob declined it")

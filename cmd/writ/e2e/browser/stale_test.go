@@ -223,6 +223,9 @@ func TestActionsInAStaleTabSayWhatHappened(t *testing.T) {
 		bob.sees("At once, if approved", "1 approval missing")
 		bob.seesNo("Not during the freeze", "in 14 days")
 		bob.looks("hurried")
+		bob.goes("#/freeze")
+		bob.sees("cache (211), removed by alice: at once, if “Destroy now” is approved")
+		bob.goes("#/bin")
 		bob.clicks("See the request")
 		bob.sees("Approve: destroy cache")
 	})
@@ -329,7 +332,7 @@ func TestActionsInAStaleTabSayWhatHappened(t *testing.T) {
 		alice.declinesElsewhere(nonces[1])
 
 		bob.clicks("Approve all 3")
-		bob.sees("Your approval stopped at web-113", "web-112 was destroyed", "Destroy web-113: the request was declined", "By alice")
+		bob.sees("Your approval stopped at web-113", "web-112 was destroyed", "Destroy web-113: the request was declined", "alice declined it")
 		bob.looks("outcomes")
 		bob.clicks("Approve it")
 		bob.sees("What became of each", "web-112 was destroyed", "web-114 was destroyed")
@@ -352,13 +355,13 @@ func TestActionsInAStaleTabSayWhatHappened(t *testing.T) {
 		nonces := []string{s.removes(carol, 213, "ci-213"), s.removes(carol, 214, "ci-214")}
 		opensStale("bin", "carol removed 2 guests")
 		carol.declinesElsewhere(nonces[0])
-		get[bool](bob, `(document.querySelector('[aria-label="Keep all 2 that carol removed"]').click(), true)`)
+		get[bool](bob, `(document.querySelector('[aria-label$="that carol removed"]').click(), true)`)
 		bob.sees("ci-213 was kept", "ci-214 was kept")
 
 		nonces = []string{s.removes(alice, 115, "web-115"), s.removes(alice, 116, "web-116")}
 		opensStale("together/"+strings.Join(nonces, ","), "Approve all 2")
 		carol.declinesElsewhere(nonces[0])
 		action{opens: "Decline all 2", sends: "Decline all 2 for good"}.do(bob)
-		bob.sees("What became of each", "By carol", "By bob")
+		bob.sees("What became of each", "carol declined it", "bob declined it")
 	})
 }

@@ -56,7 +56,7 @@ func TestGuestUnderStandingOrderHasKeepInsteadOfApprove(t *testing.T) {
 	}
 
 	bob.open("/")
-	bob.sees("Nothing needs you", "photos", "build-7 was destroyed", "It ran under alice’s standing order")
+	bob.sees("Nothing needs you", "photos", "build-7 was destroyed", "It was done under alice’s standing order")
 	bob.seesNo("Approved by", "approval missing")
 	nonce := get[string](bob, `await fetch('/v1/bin').then(a => a.json()).then(b => b.guests.find(g => g.name === 'photos').nonce)`)
 	get[bool](bob, `await fetch('/v1/freeze', {method: 'POST', headers: {'Content-Type': 'application/json'},

@@ -162,7 +162,7 @@ func TestEveryViewWorksOnAPhoneWithLongLists(t *testing.T) {
 	s.part("no control covers another", func(*testing.T) {
 		for _, v := range []struct{ address, text string }{
 			{"", "Destroy 30 guests"},
-			{"bin", "Keep all 30"},
+			{"bin", "Keep all 31"},
 			{"ops", "ci-229 was put into the recycle bin"},
 			{"guest/200", "Keep it"},
 			{"request/" + nonces[0], "Approve: destroy"},
@@ -217,6 +217,15 @@ func TestEveryViewWorksOnAPhoneWithLongLists(t *testing.T) {
 		bob.seesInView("No guest is called nonsense")
 
 		bob.open("/#/record")
+		bob.scrollsTo("form button")
+		bob.meets(`if (path === '/v1/audit/report') throw new TypeError('no network'); return real(path, options)`)
+		get[bool](bob, `(HTMLAnchorElement.prototype.click = () => {}, true)`) // no file is needed
+		bob.taps("Download the report")
+		bob.sees("The download has begun")
+		bob.clicks("Check it now")
+		bob.sees("The service doesn’t answer")
+		bob.seesNo("The download has begun")
+
 		bob.scrollsTo("form button")
 		bob.meets(`throw new TypeError('no network')`)
 		bob.taps("Download the report")

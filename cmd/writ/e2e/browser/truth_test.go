@@ -43,6 +43,9 @@ func TestSettleShowsEveryAnswerAndKeepsWhatIsTyped(t *testing.T) {
 	}
 
 	carol.claims("It was done in part", "a disk is missing", "bob")
+	carol.do("reload", chromedp.Reload())
+	carol.sees("What did you see?", "Virtual machine 108 (web-108) on pve1")
+	carol.hasTyped("why", "a disk is missing")
 	bob.claims("No one can tell", "the node burned down", "alice")
 	bob.clicks("Read what you would sign")
 	bob.meets(`const answer = await real(path, options)
@@ -86,6 +89,12 @@ func TestSettleShowsEveryAnswerAndKeepsWhatIsTyped(t *testing.T) {
 	alice.sees("It is settled")
 	carol.sees("It is settled", "Your signature is on record")
 	bob.sees("It is settled", "It has ended without the answer that you signed")
+
+	bob.open("/#/op/" + nonce)
+	bob.sees("settled it", "What happened")
+	if text := bob.reads(); strings.Count(strings.ToLower(text), "a disk is missing") != 1 {
+		t.Errorf("want the reason once:\n%s", text)
+	}
 }
 
 func TestMessagesEndWithTheirCause(t *testing.T) {

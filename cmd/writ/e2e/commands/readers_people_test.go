@@ -39,6 +39,7 @@ type audience struct {
 
 	live, replay, hooks, collected *recording
 	report                         *period.Report
+	accounts                       map[op.Nonce][]account
 }
 
 // A placed order is a way that was taken.
@@ -73,6 +74,7 @@ var readers = map[string]func(audience, placed) (faults []string){
 	"report":      checkReport,
 	"filters":     checkFilters,
 	"terminal":    checkTerminal,
+	"page":        checkPage,
 }
 
 func TestReadersAgreeOnWhoAskedForWhatAndWhy(t *testing.T) {
@@ -95,6 +97,7 @@ func TestReadersAgreeOnWhoAskedForWhatAndWhy(t *testing.T) {
 		}
 		a.replay = a.subscribe("")
 		a.report = reportOf(a.World)
+		a.accounts = a.readOnPage(all)
 
 		for _, p := range all {
 			for name, check := range readers {
@@ -173,6 +176,9 @@ func checkCollector(a audience, p placed) (faults []string) {
 func (p placed) compare(s *request.Status) (faults []string) {
 	if s.Word() != p.word || s.RequestedBy != cmp.Or(p.requester, p.who) || strings.Join(s.SettledBy, " ") != p.settledBy {
 		return []string{fmt.Sprintf("it is %s, requested by %q, and settled by %q", s.Word(), s.RequestedBy, s.SettledBy)}
+	}
+	if s.SubmittedBy != p.submitter {
+		return []string{fmt.Sprintf("it is submitted by %q", s.SubmittedBy)}
 	}
 	return nil
 }

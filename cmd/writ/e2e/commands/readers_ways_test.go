@@ -31,6 +31,10 @@ type way struct {
 	who       string // in writ changes; empty for the requester
 	involved  string // all names that find it, besides the requester
 	settledBy string
+	submitter string // of a file
+	quote     string // the reason of a decline or keep; empty for that of voidAs
+	attempt   string // a part of why an attempt had failed before a decline
+	onPage    string // its outcome there; empty for word
 }
 
 const (
@@ -40,7 +44,7 @@ const (
 
 var ways = []way{
 	{
-		name: "file", vmid: 110, word: "succeeded", requester: "control-plane", involved: "local bob",
+		name: "file", vmid: 110, word: "succeeded", requester: "control-plane", involved: "local bob", submitter: "local",
 		order: func(o office, vmid int) op.Nonce {
 			file, n := o.signFile(vmid)
 			o.postFile(file)
@@ -48,7 +52,7 @@ var ways = []way{
 		},
 	},
 	{
-		name: "file in JSON", vmid: 111, word: "succeeded", requester: "control-plane", involved: "local bob",
+		name: "file in JSON", vmid: 111, word: "succeeded", requester: "control-plane", involved: "local bob", submitter: "local",
 		order: func(o office, vmid int) op.Nonce {
 			file, n := o.signFile(vmid)
 			o.postInJSON(vmid, file)
@@ -57,6 +61,7 @@ var ways = []way{
 	},
 	{
 		name: "file that another caller retries", vmid: 112, word: "succeeded", requester: "control-plane", involved: "runner desk bob",
+		submitter: "desk",
 		order: func(o office, vmid int) op.Nonce {
 			file, n := o.signFile(vmid)
 			o.failOnce(vmid)
@@ -67,6 +72,7 @@ var ways = []way{
 	},
 	{
 		name: "file that fails and is voided", vmid: 113, word: "declined", requester: "control-plane", who: "phone", involved: "runner bob phone",
+		submitter: "runner", attempt: "task",
 		order: func(o office, vmid int) op.Nonce {
 			file, n := o.signFile(vmid)
 			o.failOnce(vmid)
@@ -143,6 +149,32 @@ var ways = []way{
 		},
 	},
 	{
+		name: "blocked", vmid: 132, word: "failed", onPage: "blocked", requester: "alice", involved: "laptop bob",
+		order: func(o office, vmid int) op.Nonce { return o.approveForAnotherGuest(vmid) },
+	},
+	{
+		name: "declined after a blocked attempt", vmid: 133, word: "declined", requester: "alice", who: "phone", involved: "laptop bob phone",
+		attempt: "which had this number before",
+		order: func(o office, vmid int) op.Nonce {
+			n := o.approveForAnotherGuest(vmid)
+			voidAs(o.World, "phone", n)
+			return n
+		},
+	},
+	{
+		name: "failed without effect", vmid: 134, word: "failed", requester: "alice", involved: "laptop bob",
+		order: func(o office, vmid int) op.Nonce { return o.approveAndFail(vmid) },
+	},
+	{
+		name: "declined after a failed attempt", vmid: 135, word: "declined", requester: "alice", who: "phone", involved: "laptop bob phone",
+		attempt: "task",
+		order: func(o office, vmid int) op.Nonce {
+			n := o.approveAndFail(vmid)
+			voidAs(o.World, "phone", n)
+			return n
+		},
+	},
+	{
 		name: "shutdown first", vmid: 120, word: "succeeded", requester: "alice", involved: "laptop bob",
 		order: func(o office, vmid int) op.Nonce {
 			o.Sim.PowerGuest(vmid, true)
@@ -188,7 +220,7 @@ var ways = []way{
 		},
 	},
 	{
-		name: "settled as unknown", vmid: 127, word: "failed", requester: "alice", involved: "laptop bob dave", settledBy: "dave",
+		name: "settled as unknown", vmid: 127, word: "failed", onPage: "unknown", requester: "alice", involved: "laptop bob dave", settledBy: "dave",
 		order: func(o office, vmid int) op.Nonce {
 			n := o.loseTask(vmid)
 			o.settle(n, signedop.VerdictFailed, op.EffectUnknown)
@@ -205,7 +237,7 @@ var ways = []way{
 		order:    func(o office, vmid int) op.Nonce { return o.remove(namedTool, vmid) },
 	},
 	{
-		name: "removal that is kept", vmid: 202, word: "kept", requester: "alice", who: "bob", involved: "laptop bob",
+		name: "removal that is kept", vmid: 202, word: "kept", requester: "alice", who: "bob", involved: "laptop bob", quote: "production",
 		order: func(o office, vmid int) op.Nonce {
 			n := o.askToDestroy(vmid).Nonce
 			clocktest.Pass(10 * time.Second)
@@ -226,6 +258,25 @@ var ways = []way{
 		name: "removal on its day", vmid: 300, word: "succeeded", requester: "alice", involved: "laptop bob",
 		order: func(o office, vmid int) op.Nonce { return o.approve(o.askToDestroy(vmid).Nonce) },
 	},
+}
+
+// approveForAnotherGuest approves a destroy after another guest has taken the number, and lets the attempt end.
+func (o office) approveForAnotherGuest(vmid int) op.Nonce {
+	n := o.askToDestroy(vmid).Nonce
+	o.Sim.EditGuest(vmid, map[string]string{"smbios1": "uuid=5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"})
+
+	o.approve(n)
+	clocktest.Pass(10 * time.Second)
+	return n
+}
+
+// approveAndFail approves a destroy whose task fails without an effect, and lets the attempt end.
+func (o office) approveAndFail(vmid int) op.Nonce {
+	o.failOnce(vmid)
+
+	n := o.approve(o.askToDestroy(vmid).Nonce)
+	clocktest.Pass(10 * time.Second)
+	return n
 }
 
 // addCallers adds the named tool, and a person who uses the host's own page.

@@ -2,27 +2,33 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 
+import { accountOf } from '../static/account.js';
 import { textOf } from '../static/api.js';
+import { fateOfAll } from '../static/views/bin.js';
 import { newestEndFirst, newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { keptText, rotationWarning, toolsWarning } from '../static/keepresult.js';
+import { inTurn } from '../static/live.js';
+import { toldOnce } from '../static/once.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
 import { outsideText } from '../static/rows.js';
 import { burstsOf, earlierDecisions, isLeaving, missingText, objections } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
-import { askerText, fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, comingDay, fateText, signersText, whyText } from '../static/words.js';
+import { askerText, fullStop, countText, interruptionOf, listText, obstacleOf, orderText, questionText, comingDay, fateText, signersText } from '../static/words.js';
 
 const known = JSON.parse(readFileSync(new URL('../known.json', import.meta.url)));
 const vm = { target: { node: 'pve1', guest: { type: 'qemu', vmid: 105 } }, name: 'web-3' };
+const ended = (outcome, more) => ({ phase: 'ended', outcome, ...more });
+const failed = (effect, why, failure) => ended('failed', { effect, why, failure: { why, ...failure } });
 
 test('every class has words', () => {
   for (const name of known.classes) {
-    const op = { ...vm, class: name, state: 'succeeded' };
-    for (const text of [orderText(op), questionText(op), newsText(op), newsText({ ...op, state: 'failed', effect: 'none' }), outcomeOf(op).word]) {
+    const op = { ...vm, class: name }, done = accountOf({ ...op, status: ended('succeeded') });
+    for (const text of [orderText(op), questionText(op), done.headline, done.word, accountOf({ ...op, status: failed('none') }).headline]) {
       assert.ok(!text.includes(name) && !/undefined|null/.test(text), `${name}: ${text}`);
     }
   }
@@ -35,58 +41,83 @@ test('lists name a tool, and not its user on the host', () => {
   assert.equal(asked('portal', 'terraform asked Proxmox VE for this'), 'tf');
 });
 
-test('what becomes of an operation', () => {
+test('what becomes of an order', () => {
   const destroy = { ...vm, class: 'guest-destroy' };
   const back = { ...vm, class: 'snapshot-rollback', params: { snapshot: 'before' } };
   const cut = { class: 'snapshot-delete', target: { node: 'pve1', guest: { type: 'lxc', vmid: 200 } }, params: { snapshot: 'old' } };
-  const blocked = { ...destroy, name: 'payments-db', state: 'failed', effect: 'none', kind: 'precondition', detail: 'expect.name: signed for "worker-1", the host has "payments-db"; expect.smbios_uuid: signed for "a", the host has "b"' };
-  const locked = { ...back, state: 'failed', effect: 'none', kind: 'precondition', detail: 'lock: the guest is locked (backup): wait until the task that holds the lock has ended' };
-  for (const [op, order, news, word, why] of [
-    [{ ...destroy, state: 'succeeded' }, 'Destroy web-3', 'web-3 was destroyed', 'Destroyed', ''],
-    [{ ...destroy, state: 'failed', effect: 'none', detail: 'the host says no' }, 'Destroy web-3', 'web-3 was not destroyed', 'Failed', 'The host says no. Nothing was changed.'],
-    [{ ...destroy, state: 'failed', effect: 'partial', detail: 'it broke' }, 'Destroy web-3', 'web-3 was only partly destroyed', 'Failed', 'It broke.'],
-    [{ ...destroy, state: 'failed', effect: 'unknown' }, 'Destroy web-3', 'web-3 may have been destroyed', 'Unknown'],
-    [{ ...destroy, state: 'task-running' }, 'Destroy web-3', 'web-3 is being destroyed', 'Running', ''],
-    [blocked, 'Destroy payments-db', 'payments-db was spared', 'Blocked', 'The request was for worker-1, which had this number before.'],
-    [locked, 'Roll back web-3 to “before”', 'web-3 was not rolled back to “before”', 'Failed', 'It was locked. Nothing was changed.'],
-    [{ ...back, state: 'succeeded' }, 'Roll back web-3 to “before”', 'web-3 was rolled back to “before”', 'Rolled back', ''],
-    [{ ...cut, state: 'succeeded' }, 'Delete snapshot “old” of container 200', 'Snapshot “old” of container 200 was deleted', 'Deleted', ''],
-    [{ ...destroy, state: 'voided', status: { outcome: 'declined' }, ended_by: 'bob', detail: 'Wrong machine.' }, 'Destroy web-3', 'Destroy web-3: the request was declined', 'Declined', '“Wrong machine.”'],
-    [{ ...destroy, state: 'voided', status: { outcome: 'declined' }, ended_by: 'bob', detail: 'no reason given' }, 'Destroy web-3', 'Destroy web-3: the request was declined', 'Declined', ''],
-    [{ ...destroy, state: 'failed', effect: 'partial', detail: 'the cluster is not quorate' }, 'Destroy web-3', 'web-3 was only partly destroyed', 'Failed', 'The cluster has no quorum.'],
+  const blocked = why => failed('none', why, { kind: 'precondition', differed: true });
+  const otherName = 'expect.name: signed for "web-3", the host has "payments-db"', otherID = 'expect.smbios_uuid: signed for "a", the host has "b"';
+  const locked = failed('none', 'lock: the guest is locked (backup): wait until the task that holds the lock has ended', { kind: 'precondition' });
+  const standing = { standing_order: '5c0e71d4', approved_by: ['bob', 'carol'] };
+
+  for (const [op, status, ...want] of [
+    [destroy, ended('succeeded', { approved_by: ['bob'] }), 'web-3 was destroyed', 'Destroyed', 'It was approved by bob.'],
+    [destroy, ended('succeeded', standing), 'web-3 was destroyed', 'Destroyed', 'It was done under bob and carol’s standing order.'],
+    [destroy, ended('succeeded', { why: 'the host did not restore lxc.cap.drop' }), 'web-3 was destroyed', 'Destroyed', 'The host did not restore lxc.cap.drop.'],
+    [destroy, failed('none', 'the host says no'), 'web-3 was not destroyed', 'Failed', 'The host says no. Nothing was changed.'],
+    [destroy, failed('partial', 'the cluster is not quorate'), 'web-3 was only partly destroyed', 'Failed', 'The cluster has no quorum.'],
+    [destroy, { ...failed('unknown', 'settled: it burned'), settled_by: ['dave'] }, 'web-3 may have been destroyed', 'Unknown', 'dave settled it.'],
+    [destroy, { phase: 'running', waits_for: 'task' }, 'web-3 is being destroyed', 'Running', ''],
+    [destroy, { phase: 'running', waits_for: 'settlement' }, 'web-3 may have been destroyed', 'Unknown', ''],
+    [destroy, { phase: 'waiting', failure: { kind: 'interrupted' } }, 'web-3 was not destroyed yet', 'Waiting', ''],
+    [destroy, blocked(`${otherName}; ${otherID}`), 'payments-db was spared', 'Blocked', 'The request was for web-3, which had this number before.'],
+    [destroy, blocked(otherID), 'web-3 was spared', 'Blocked', 'The request was for an earlier web-3, which had this number before.'],
+    [destroy, blocked(otherName), 'payments-db was spared', 'Blocked', 'It had changed since people approved it. Nothing was done.'],
+    [back, locked, 'web-3 was not rolled back to “before”', 'Failed', 'It was locked. Nothing was changed.'],
+    [back, ended('succeeded'), 'web-3 was rolled back to “before”', 'Rolled back', ''],
+    [cut, ended('succeeded'), 'Snapshot “old” of container 200 was deleted', 'Deleted', ''],
+    [destroy, ended('declined', { ended_by: 'bob', why: 'Wrong machine' }), 'Destroy web-3: the request was declined', 'Declined', 'bob declined it: “Wrong machine”.'],
+    [destroy, ended('declined', { ...standing, ended_by: 'bob', why: 'no reason given' }), 'Destroy web-3: the request was declined', 'Declined', 'bob declined it.'],
+    [destroy, ended('kept'), 'web-3 was kept', 'Kept', ''],
+    [destroy, ended('kept', { guest: 'gone', ended_by: 'bob' }), 'bob tried to keep web-3, but it was gone', 'Gone', 'bob tried to keep it.'],
+    [destroy, ended('replaced'), 'Destroy web-3: the request was replaced', 'Replaced', ''],
+    [destroy, { phase: 'stranded' }, 'Destroy web-3: the request can’t run any more', 'Stranded', ''],
+    [{ ...vm, class: 'guest-set-aside' }, ended('succeeded'), 'web-3 was put into the recycle bin', 'Recycle bin', ''],
+    [{ ...vm, class: 'guest-set-aside' }, failed('none', '', { recalled: true }), 'Into the recycle bin web-3: the request has ended', 'Ended', ''],
+    [{ ...vm, class: 'guest-keep' }, ended('succeeded'), 'web-3 was kept', 'Kept', 'It has left the recycle bin.'],
   ]) {
-    assert.equal(orderText(op), order);
-    assert.equal(newsText(op), news);
-    assert.equal(outcomeOf(op).word, word);
-    if (why !== undefined) assert.equal(whyText(op), why);
+    const { headline, word, summary } = accountOf({ ...op, state: 'submitted', why: 'of the request', ended_by: 'eve', status });
+    assert.deepEqual([headline, word, summary], want);
   }
-  for (const [name, news, word] of [['guest-set-aside', 'web-3 was put into the recycle bin', 'Recycle bin'], ['guest-keep', 'web-3 was kept', 'Kept']]) {
-    const op = { ...vm, class: name, state: 'succeeded' };
-    assert.equal(newsText(op), news);
-    assert.equal(outcomeOf(op).word, word);
-  }
-  assert.equal(outcomeOf({ ...vm, class: 'guest-set-aside', state: 'failed', effect: 'none', outcome: 'withdrawn' }).word, 'Ended');
-  // Only the status says what became of an order that hasn't run.
-  const stay = { ...destroy, state: 'voided', set_aside: '1f2e3d4c5b6a79880716253443526170' };
-  for (const [how, news, word] of [
-    [{ status: { outcome: 'kept' } }, 'web-3 was kept', 'Kept'],
-    [{ status: { outcome: 'kept', guest: 'gone', ended_by: 'bob' } }, 'bob tried to keep web-3, but it was gone', 'Gone'],
-    [{ status: { outcome: 'declined' } }, 'Destroy web-3: the request was declined', 'Declined'],
-    [{ status: { outcome: 'replaced' } }, 'Destroy web-3: the request was replaced', 'Replaced'],
-    [{ status: { phase: 'stranded' } }, 'Destroy web-3: the request can’t run any more', 'Stranded'],
-    [{ state: 'failed', effect: 'none', status: { phase: 'waiting' } }, 'web-3 was not destroyed yet', 'Waiting'],
-    [{ ended_by: 'alice' }, 'Destroy web-3: the request has ended', 'Ended'],
-  ]) {
-    assert.equal(newsText({ ...stay, ...how }), news);
-    assert.equal(outcomeOf({ ...stay, ...how }).word, word);
-  }
-  assert.equal(newsText({ ...destroy, state: 'launching' }, true), 'web-3 may have been destroyed');
+  assert.equal(orderText(back), 'Roll back web-3 to “before”');
   assert.equal(questionText(destroy), 'Was web-3 destroyed?');
-  // The same name, and another machine.
-  assert.equal(whyText({ ...blocked, name: 'web-3', detail: 'expect.smbios_uuid: signed for "a", the host has "b"' }), 'The request was for an earlier web-3, which had this number before.');
-  // The same machine, and another name.
-  assert.equal(whyText({ ...blocked, detail: 'expect.name: signed for "a", the host has "b"' }), 'It had changed since people approved it. Nothing was done.');
-  assert.equal(whyText({ state: 'succeeded', status: { why: 'the host did not restore lxc.cap.drop' } }), 'The host did not restore lxc.cap.drop.');
+});
+
+test('without a status, the page names no one, and guesses no outcome', () => {
+  for (const [state, word] of [['succeeded', 'Destroyed'], ['voided', 'Ended'], ['submitted', 'Unknown'], ['task-running', 'Running']]) {
+    const account = accountOf({ ...vm, class: 'guest-destroy', state, ended_by: 'eve', detail: 'why not' });
+    assert.deepEqual([account.word, account.summary], [word, '']);
+  }
+});
+
+test('the recycle bin only names a condition that holds for every guest', () => {
+  const covered = { wait: { state: 'waiting' }, status: {} }, unapproved = { ...covered, status: { waits_for: 'approval' } };
+  assert.match(fateOfAll([unapproved, unapproved]), /^Once approved, each/);
+  assert.match(fateOfAll([covered, unapproved]), /^Each is destroyed .* One lacks approval\.$/);
+});
+
+test('the same trouble is told once, and another one separately', () => {
+  const told = (vmid, text) => ({ order: { nonce: `${vmid}abcdef`, name: `ci-${vmid}`, target: { guest: { vmid } } }, text });
+  const down = vmid => told(vmid, `ci-${vmid}: qemu ${vmid} can’t be read.`);
+  assert.deepEqual(toldOnce([down(101), told(102, 'ci-102: too late.'), down(103)]),
+    ['ci-101: qemu 101 can’t be read. The same goes for ci-103.', 'ci-102: too late.']);
+});
+
+test('reads take turns, even after a failure', async () => {
+  const reads = [];
+  const read = inTurn(() => new Promise((done, fail) => reads.push({ done, fail })));
+  const first = read();
+  await new Promise(setImmediate);
+
+  const [second, third] = [read(), read()];
+  await new Promise(setImmediate);
+  assert.equal(reads.length, 1);
+
+  reads[0].fail(new Error('no answer'));
+  await assert.rejects(first);
+  await new Promise(setImmediate);
+  reads[1].done('newer');
+  assert.deepEqual([await second, await third, reads.length], ['newer', 'newer', 2]);
 });
 
 test('changes that passed the gateway', () => {
@@ -115,6 +146,8 @@ test('a keep says what it has done', () => {
     [{ state: 'kept', why: 'it is needed; its storage has lost a.yaml' }, 'web-3 was kept. Its storage has lost a.yaml.'],
     [{ state: 'leaving', why: 'it is needed; it stays protected', protected_until: '2027-01-06T09:00:00Z' }, 'web-3 was kept. It stays protected.'],
     [{ state: 'leaving', why: 'it is needed; it is locked' }, 'web-3 can’t be destroyed any more, but still has the marks of the recycle bin. It is locked.'],
+    [{ state: 'leaving', why: 'it is needed; read it: Get "https://pve1:8006/api2/json/version": dial tcp 192.0.2.1:8006: connect: connection refused' },
+      'web-3 can’t be destroyed any more, but still has the marks of the recycle bin. Read it: no connection (192.0.2.1:8006).'],
   ]) assert.equal(keptText(vm, wait, 'it is needed'), text);
 });
 
@@ -322,7 +355,7 @@ test('a size of 0 is unknown', () => {
 
 test('recorded times read as people write them, except in names', () => {
   assert.equal(fullStop('vm/100/2027-01-25T16:28:01Z stays until 2027-01-25T16:28:01Z').replaceAll('\u00a0', ' '),
-    'Vm/100/2027-01-25T16:28:01Z stays until 25 January 2027, 17:28:01 CET.');
+    'vm/100/2027-01-25T16:28:01Z stays until 25 January 2027, 17:28:01 CET.');
 });
 
 test('a guest that waits for a backup is not shown as safe', () => {
@@ -366,8 +399,9 @@ test('a destroy by a lost attempt is not blamed on a user', () => {
 
 test('sentences keep the spelling of names', () => {
   assert.equal(fullStop('build-14 is in use again'), 'build-14 is in use again.');
-  assert.equal(whyText({ state: 'voided', name: 'wiki', detail: 'wiki is in use again' }), 'wiki is in use again.');
+  assert.equal(accountOf({ name: 'wiki', status: ended('kept', { why: 'wiki is in use again' }) }).why, 'wiki is in use again.');
   assert.equal(fullStop('the guest is locked', 'wiki'), 'The guest is locked.');
+  for (const name of ['controller@pve!scaler', 'local:backup/vzdump']) assert.equal(fullStop(`${name} is gone`), `${name} is gone.`);
 });
 
 test('ended operations are sorted by the time that their rows show', () => {
