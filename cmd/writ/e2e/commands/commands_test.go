@@ -176,7 +176,7 @@ func TestFlagsParseDecimalNumbersAndDays(t *testing.T) {
 				if err := f.Value.Set("0200"); err == nil || f.Value.Set("200,203-204") != nil {
 					t.Errorf("%s --%s: 0200 is taken, or 200,203-204 is not: %s, %v", c.CommandPath(), f.Name, f.Value, err)
 				}
-			case "bool", "string", "stringArray", "stringSlice":
+			case "bool", "string", "stringArray", "stringSlice", "ID":
 			default:
 				t.Errorf("%s --%s is a %s: say here how people write that", c.CommandPath(), f.Name, kind)
 			}
