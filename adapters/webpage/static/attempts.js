@@ -66,16 +66,16 @@ function addLateNo(groups, no) {
  * storyByAttempt shows what has led to an operation, and then each of its attempts.
  * @param {{at: string}[]} before the lines of its request
  * @param {OpEvent[]} events
- * @param {boolean} kept whether its end has kept a guest
+ * @param {string} end how it has ended, as accountOf says
  * @param {import('./lateno.js').LateNo[]} [noes]
  * @param {string} [name] its guest's
  */
-export function storyByAttempt(before, events, kept, noes = [], name = '') {
+export function storyByAttempt(before, events, end, noes = [], name = '') {
   const days = new Set([...before, ...events, ...noes].map(({ at }) => dayText(new Date(at))));
   const dated = days.size > 1;
 
   const groups = byAttempt(events);
-  const lines = groups.map(group => storyOf(group.events, kept, name));
+  const lines = groups.map(group => storyOf(group.events, end, name));
   for (const no of noes) addLateNo(lines, no);
 
   const attempts = groups.map(({ number, events: own }, i) => element('div', { key: `from ${own[0].revision}`, class: 'attempt' },

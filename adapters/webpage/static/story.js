@@ -21,6 +21,8 @@ const failures = {
   done: 'It failed, but took effect',
 };
 
+const keepWords = { kept: 'kept the guest', 'too-late': 'tried to keep the guest' };
+
 const tellers = {
   OpStarted: e => [{
     text: e.keyless ? `${e.submitted_by} started it. It takes nothing away, so policy ${e.policy_serial} needs no signature.`
@@ -56,9 +58,9 @@ const tellers = {
       text: (failures[e.effect] ?? 'It failed') + (e.resolution ? `. ${settledBy(e.resolution)}` : `: ${fullStop(e.message)}`),
       exact: (e.resolution ? e.evidence?.reasons : e.log_tail)?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
-  OpVoided: (e, { kept, name }) =>
+  OpVoided: (e, { end, name }) =>
     [{ text: isCaller(e.voided_by)
-      ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.`
+      ? `${e.voided_by} ${keepWords[end] ?? 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.`
       : `${fullStop(e.reason, name)} It can never run.` }],
   OpFenced: e => [{
     text: !e.protection ? 'writ holds a late call back.'
@@ -69,10 +71,10 @@ const tellers = {
     [{ text: `${e.lifted ? 'writ removed the protection' : 'The protection is left to people'}: ${fullStop(e.reason)}` }],
 };
 
-// storyOf returns what happened in an operation, in order. `kept` says that its end has kept a guest, and `name` is that guest's.
-export const storyOf = (events, kept, name = '') => events.flatMap(({ at, type, data, revision }) => {
+// storyOf returns what happened in an operation, in order. `end` is how it has ended, as accountOf says, and `name` is its guest's.
+export const storyOf = (events, end, name = '') => events.flatMap(({ at, type, data, revision }) => {
   const signed = events.some(e => e.type === 'OpStarted' && e.data?.signers?.length > 0 && !e.data.standing);
-  const lines = (data && tellers[type]?.(data, { kept, signed, name })) || [{ text: `${type}, which this page can’t read.` }];
+  const lines = (data && tellers[type]?.(data, { end, signed, name })) || [{ text: `${type}, which this page can’t read.` }];
   return lines.map((line, i) => ({ at, key: `${revision}.${i}`, event: i === lines.length - 1 && type, ...line }));
 });
 

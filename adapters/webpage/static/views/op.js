@@ -79,7 +79,7 @@ export async function show(place, [nonce], context) {
         repeat(answer.status, started?.submitted_by),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
           answer.events_omitted > 0 && element('p', { class: 'under' }, `${answer.events_omitted} older events are left out.`),
-          storyByAttempt(request ? storyOfRequest(request) : [], events, account.is === 'kept', answer.status?.late_noes, op.name),
+          storyByAttempt(request ? storyOfRequest(request) : [], events, account.is, answer.status?.late_noes, op.name),
           showEvents(events))),
       element('aside', {},
         !op.corrupt && stateMachine(events, blocked),

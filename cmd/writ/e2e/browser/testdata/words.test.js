@@ -413,3 +413,11 @@ test('the timeline names each event once', () => {
   const lines = storyOf([{ type: 'OpLaunching', revision: 1, data: { request: {} } }, { type: 'OpTaskRunning', revision: 2, data: {} }]);
   assert.deepEqual(lines.map(line => line.event).filter(Boolean), ['OpLaunching', 'OpTaskRunning']);
 });
+
+test('the timeline tells a keep that came too late from one that saved its guest', () => {
+  const told = end => storyOf([{ type: 'OpVoided', revision: 0, data: { voided_by: 'bob' } }], end)[0].text;
+
+  assert.match(told('kept'), /^bob kept/);
+  assert.match(told('too-late'), /^bob tried to keep/);
+  assert.match(told('declined'), /^bob declined/);
+});
