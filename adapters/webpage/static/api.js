@@ -99,10 +99,12 @@ async function call(method, path, body, options = {}) {
   if (answer.ok) return text;
 
   const isSignIn = method === 'POST' && path.startsWith('/v1/session');
-  if (answer.status === 401 && caller && caller === tab.caller && !isSignIn) tab.onSignedOut();
+  const isSignedOut = answer.status === 401 && !isSignIn;
+  if (isSignedOut && caller && caller === tab.caller) tab.onSignedOut();
   throw new Problem({
     title: answer.statusText, detail: `The service answered ${answer.status}.`, ...json(text), status: answer.status,
     retryAfter: Number(answer.headers.get('Retry-After')) || 0,
+    ...isSignedOut && { detail: 'This tab isn’t signed in.' }, // the service's words are for programs
   });
 }
 
