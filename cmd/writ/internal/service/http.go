@@ -248,7 +248,8 @@ func (h *httpServer) storages(ctx context.Context, node string) (enabled []ops.N
 	all, err := h.service.Host.Storages(ctx)
 	for _, s := range all {
 		if s.On(node) && !bool(s.Disabled) {
-			enabled = append(enabled, ops.NodeStorage{Name: s.Name, Content: strings.Split(s.Content, ",")})
+			content := slices.Sorted(strings.SplitSeq(s.Content, ",")) // the host's order varies
+			enabled = append(enabled, ops.NodeStorage{Name: s.Name, Content: content})
 		}
 	}
 

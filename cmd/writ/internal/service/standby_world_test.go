@@ -92,6 +92,7 @@ func pathsOf(t *testing.T, route string, nonces []string) (paths []string) {
 	route += map[string]string{
 		"/v1/plan": "?class=guest-destroy&type=qemu&vmid=206", "/v1/stories": "?guest=206", "/v1/audit/guest": "?guest=206",
 		"/v1/backups": "?vmid=206", "/v1/orders/declinable": "?guest=206", "/v1/orders": "?id=" + strings.Join(nonces, ","),
+		"/v1/storages": "?node=pve1",
 	}[route]
 	path := strings.NewReplacer("{vmid}", "206", "{person}", "bob", "{number}", "4719-0362").Replace(route)
 	if strings.Contains(path, "{") {
