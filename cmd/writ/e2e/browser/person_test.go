@@ -102,7 +102,8 @@ func isOrdinaryAnswer(e *log.Entry) bool {
 	isRefusal := strings.Contains(e.URL, "/v1/") && strings.Contains(e.Text, "responded with a status of 4")
 
 	// People can approve before the page has read the host. Such a read fails if the op removes the guest in the middle of it.
-	readsHost := strings.Contains(e.URL, "/v1/plan?") || strings.Contains(e.URL, "/v1/guests/")
+	// The service also refuses one while too many are waiting for a slow host.
+	readsHost := strings.Contains(e.URL, "/v1/plan?") || strings.Contains(e.URL, "/v1/guests/") || strings.Contains(e.URL, "/v1/backups?")
 	isFailedRead := readsHost && strings.Contains(e.Text, "responded with a status of 503")
 
 	return isRefusal || isFailedRead || strings.HasSuffix(e.URL, "/readyz")
