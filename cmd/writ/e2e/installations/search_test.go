@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 // judgeSearch searches for each name and the VMID of a guest's story. Activity must find all of its ops, and writ ops those on the
@@ -18,6 +20,8 @@ func (w *world) judgeSearch(g *guest, s story) {
 	told := slices.DeleteFunc(all.Ops, func(o ops.OpItem) bool { return !slices.Contains(s.Orders, o.Nonce[:8]) })
 
 	for _, word := range append(slices.Clone(s.Names), fmt.Sprint(g.VMID)) {
+		clocktest.Pass(100 * time.Millisecond) // the searches must stay below the rate limit
+
 		var activity ops.Activity
 		var listed ops.OpList
 		w.get(w.at, "/v1/activity?limit=500&kind=operation&search="+url.QueryEscape(word), &activity)
