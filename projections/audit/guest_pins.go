@@ -13,7 +13,7 @@ import (
 
 // A pinTally counts the ops of one of those entries.
 type pinTally struct {
-	first        GuestFact // gives the entry its time and position
+	first        GuestFact // the entry has this fact's time and position
 	done, failed int
 	lastFailure  string
 }

@@ -118,7 +118,7 @@ function remarksOn(results) {
 }
 
 /**
- * textsOf says what became of some guests, and tells the same trouble once.
+ * textsOf describes the result for some guests, and reports equal failures once.
  * @param {Result[]} results
  */
 function textsOf(results) {

@@ -136,7 +136,7 @@ export function outsideText({ upid, user, failed, replaced, lost_attempt: lost, 
   return replaced ? `${user} restored a backup over it.` : `${user} destroyed it in Proxmox VE.`;
 }
 
-// endedRow shows what became of an order, and leads to a view of it.
+// endedRow shows an order's outcome, and links to its view.
 export function endedRow(o, view) {
   const { headline, word, sign, colour, summary, at } = accountOf(o);
   return row({

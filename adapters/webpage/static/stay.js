@@ -211,7 +211,7 @@ export function keeper({ session, signal, look }, draw) {
       const isNewest = burst => bursts.find(b => b.by === burst.by) === burst;
       return element('div', { class: 'bursts', key: 'bursts' }, bursts.map(b => burstButton(b, isNewest(b), { guests, coming })));
     },
-    // said shows what became of the guests, unless they are back among those in the recycle bin.
+    // said shows the result for the guests, unless they are in the recycle bin again.
     said(guests) {
       const waiting = guests.filter(takesKeep);
       results = results.filter(result => !isOutdated(result, waiting));

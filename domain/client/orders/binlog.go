@@ -126,7 +126,7 @@ func isFrozen(s request.Status) bool {
 	return s.WaitsFor == request.NeedUnfreeze || s.AlsoWaitsFor == request.NeedUnfreeze
 }
 
-// pruneWarnings says what becomes of a guest's backups if a job prunes them. It only names jobs if the reader may see jobs.
+// pruneWarnings describes how backup jobs affect a waiting guest's backups. It only names jobs if the reader may see jobs.
 func pruneWarnings(plan op.Plan, reader Reader) []string {
 	warnings := plan.PruneWarnings()
 	if len(warnings) > 0 && !reader.SeesJobs {

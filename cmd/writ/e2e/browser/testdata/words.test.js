@@ -41,7 +41,7 @@ test('lists name a tool, and not its user on the host', () => {
   assert.equal(asked('portal', 'terraform asked Proxmox VE for this'), 'tf');
 });
 
-test('what becomes of an order', () => {
+test('each outcome of an order has its words', () => {
   const destroy = { ...vm, class: 'guest-destroy' };
   const back = { ...vm, class: 'snapshot-rollback', params: { snapshot: 'before' } };
   const cut = { class: 'snapshot-delete', target: { node: 'pve1', guest: { type: 'lxc', vmid: 200 } }, params: { snapshot: 'old' } };
