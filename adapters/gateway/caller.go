@@ -33,9 +33,9 @@ type CallersConfig struct {
 	Clients func() Clients
 	// Accepted is called with Identify's context once the host has accepted the sender. Optional.
 	Accepted func(ctx context.Context)
-	// ReadInTurn calls read once it may list a storage without overloading the node. Read returns the host's status, or 0 without an
+	// ReadInLane calls read once it may list a storage without overloading the node. Read returns the host's status, or 0 without an
 	// answer. After an error, read may still be running. Optional.
-	ReadInTurn func(ctx context.Context, node, storage string, read func(context.Context) (status int)) error
+	ReadInLane func(ctx context.Context, node, storage string, read func(context.Context) (status int)) error
 	Now        func() time.Time
 }
 
@@ -46,7 +46,7 @@ type Callers struct {
 	transport http.RoundTripper
 	clients   func() Clients
 	accept    func(ctx context.Context)
-	inTurn    func(ctx context.Context, node, storage string, read func(context.Context) int) error
+	inLane    func(ctx context.Context, node, storage string, read func(context.Context) int) error
 	now       func() time.Time
 
 	mu      sync.Mutex // guards the fields below
@@ -63,7 +63,7 @@ func NewCallers(c CallersConfig) *Callers {
 		c.Accepted = func(context.Context) {}
 	}
 	return &Callers{
-		host: c.Host, front: c.Front, transport: c.Transport, clients: c.Clients, accept: c.Accepted, inTurn: c.ReadInTurn, now: c.Now,
+		host: c.Host, front: c.Front, transport: c.Transport, clients: c.Clients, accept: c.Accepted, inLane: c.ReadInLane, now: c.Now,
 		readers: make(map[[sha256.Size]byte]time.Time),
 	}
 }

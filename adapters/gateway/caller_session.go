@@ -118,13 +118,13 @@ func (s Session) get(ctx context.Context, path, query string) (SessionResponse, 
 	below, onNode := strings.CutPrefix(path, "/nodes/")
 	parts := strings.Split(below, "/")
 	aboutContent := onNode && len(parts) > 3 && parts[1] == "storage"
-	if !aboutContent || s.callers.inTurn == nil {
+	if !aboutContent || s.callers.inLane == nil {
 		return s.Do(ctx, r)
 	}
 
 	var answer SessionResponse
 	var failure error
-	err := s.callers.inTurn(ctx, parts[0], parts[2], func(ctx context.Context) int {
+	err := s.callers.inLane(ctx, parts[0], parts[2], func(ctx context.Context) int {
 		answer, failure = s.Do(ctx, r)
 		return answer.Status
 	})

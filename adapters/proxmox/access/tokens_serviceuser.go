@@ -64,11 +64,11 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 	}
 
 	// Concurrent reads share one login. A node that hangs doesn't hold up logins at the others.
-	turn := s.loginLock(at)
-	if !wait.ForSlot(ctx, turn) {
+	lock := s.loginLock(at)
+	if !wait.ForSlot(ctx, lock) {
 		return nil, fmt.Errorf("log in as %s: %w", s.User, ctx.Err())
 	}
-	defer func() { <-turn }()
+	defer func() { <-lock }()
 	if held := s.validTicket(); held != nil {
 		return held, nil
 	}

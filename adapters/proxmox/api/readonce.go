@@ -41,12 +41,12 @@ func shared[T any](ctx context.Context, key any, value T) T {
 type question struct{ user, address, path string }
 
 type answer struct {
-	turn  chan struct{} // held while the host is asked, so that concurrent readers send one request
+	lock  chan struct{} // held while the host is asked, so that concurrent readers send one request
 	reply atomic.Pointer[Reply]
 }
 
 func (q question) answer(ctx context.Context) *answer {
-	return shared(ctx, q, &answer{turn: make(chan struct{}, 1)})
+	return shared(ctx, q, &answer{lock: make(chan struct{}, 1)})
 }
 
 // ask returns the answer that the context's look has, or reads. Errors aren't kept.
@@ -56,10 +56,10 @@ func (q question) ask(ctx context.Context, read func() (Reply, error)) (Reply, e
 	}
 	ReadSince(ctx) // no answer may be older than that
 	a := q.answer(ctx)
-	if !wait.ForSlot(ctx, a.turn) {
+	if !wait.ForSlot(ctx, a.lock) {
 		return Reply{}, &RequestError{Method: http.MethodGet, Path: q.path, Err: ctx.Err()}
 	}
-	defer func() { <-a.turn }()
+	defer func() { <-a.lock }()
 	if r := a.reply.Load(); r != nil {
 		return *r, nil
 	}

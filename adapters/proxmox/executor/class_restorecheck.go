@@ -36,7 +36,7 @@ func checkArchive(ctx context.Context, h *inventory.Cluster, a host.Attempt, see
 
 	launches := a.Nonce != ""
 	archive, unread := archiveInTime(ctx, h, seen, launches)
-	if inventory.HadNoTurn(unread) {
+	if inventory.LeftQueue(unread) {
 		return unread // the host wasn't even asked
 	}
 	seen.Archive.RootOnly = archive.RootOnly(a.Intent.Params, seen)
@@ -118,7 +118,7 @@ func archiveInTime(ctx context.Context, h *inventory.Cluster, seen op.Observed, 
 	defer cancel()
 
 	archive, first := h.ReadArchiveBriefly(ctx, seen.Node, seen.Archive.ID)
-	if !launches || inventory.HadNoTurn(first) {
+	if !launches || inventory.LeftQueue(first) {
 		return archive, first
 	}
 

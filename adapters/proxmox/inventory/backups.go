@@ -235,7 +235,7 @@ func (cl *Cluster) readBackupAgain(ctx context.Context, node, volid string, into
 
 	var reply api.Reply
 	storage, _, _ := strings.Cut(volid, ":")
-	err = cl.inTurn(ctx, backupRead{node, storage, path, Required}, func(ctx context.Context) (err error) {
+	err = cl.inLane(ctx, backupRead{node, storage, path, Required}, func(ctx context.Context) (err error) {
 		reply, err = r.get(api.ReadAgain(ctx), cl.At(node), path)
 		return err
 	})
@@ -281,7 +281,7 @@ func (cl *Cluster) shelfRows(ctx context.Context, node, storage string, vmid int
 	if s.IsBackupServer() {
 		sees, _ := cl.SeesBackups(ctx, storage, vmid)
 		if sees {
-			return cl.listInTurn(ctx, node, storage, backupsQuery(vmid), Optional)
+			return cl.listInLane(ctx, node, storage, backupsQuery(vmid), Optional)
 		}
 	}
 	return cl.backupNames(ctx, node, storage, vmid, Optional)

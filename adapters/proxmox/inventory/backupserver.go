@@ -79,10 +79,10 @@ func (l serverLanes) do(ctx context.Context, need Need, r laneRead) error {
 	if need.isForRestore() && api.Unavailable(err) && slices.Contains(first.hung.within(workerTimeout), r.storage.datastore()) {
 		l.restores.hung.note(r.storage.datastore()) // it stays out of that lane for as long as it hangs
 	}
-	if HadNoTurn(err) && first == l.ordinary && l.choose(r.storage, need) == l.restores {
+	if LeftQueue(err) && first == l.ordinary && l.choose(r.storage, need) == l.restores {
 		err = l.restores.do(ctx, r)
 	}
-	if HadNoTurn(err) && need.isForRestore() && ctx.Err() == nil {
+	if LeftQueue(err) && need.isForRestore() && ctx.Err() == nil {
 		return fmt.Errorf("%w; a restore to a free VMID doesn't wait for that", err)
 	}
 	return err
@@ -126,8 +126,8 @@ type backupRead struct {
 	need                Need
 }
 
-// inTurn calls read, in the lane of the storage if that has one. After an error, read may still be running.
-func (cl *Cluster) inTurn(ctx context.Context, q backupRead, read func(context.Context) error) error {
+// inLane calls read, in the lane of the storage if that has one. After an error, read may still be running.
+func (cl *Cluster) inLane(ctx context.Context, q backupRead, read func(context.Context) error) error {
 	s, l, err := cl.lanesTo(ctx, q.node, q.storage)
 	if err != nil {
 		return err
@@ -145,9 +145,9 @@ func (cl *Cluster) inTurn(ctx context.Context, q backupRead, read func(context.C
 	return l.do(ctx, q.need, laneRead{storage: s, path: path, send: read})
 }
 
-// ReadInTurn lets a read of a storage that uses a caller's credential share the limit for backup servers. Read must end by itself,
+// ReadInLane lets a read of a storage that uses a caller's credential share the limit for backup servers. Read must end by itself,
 // and return the host's status, or 0 without an answer. After an error, read may still be running.
-func (cl *Cluster) ReadInTurn(ctx context.Context, node, storage string, read func(context.Context) (status int)) error {
+func (cl *Cluster) ReadInLane(ctx context.Context, node, storage string, read func(context.Context) (status int)) error {
 	s, l, err := cl.lanesTo(ctx, node, storage)
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (r reader) readBackups(ctx context.Context, q backupRead, into any) error {
 	}
 
 	var reply api.Reply
-	err := r.h.inTurn(ctx, q, func(ctx context.Context) (err error) {
+	err := r.h.inLane(ctx, q, func(ctx context.Context) (err error) {
 		reply, err = r.get(ctx, at, q.path)
 		return err
 	})
@@ -207,8 +207,8 @@ func (cl *Cluster) readBackup(ctx context.Context, node, volid, path string, nee
 	return r.readBackups(ctx, backupRead{node, storage, path, need}, into)
 }
 
-// listInTurn is listVolumes for a storage that may be a backup server.
-func (cl *Cluster) listInTurn(ctx context.Context, node, storage, query string, need Need) ([]Volume, error) {
+// listInLane is listVolumes for a storage that may be a backup server.
+func (cl *Cluster) listInLane(ctx context.Context, node, storage, query string, need Need) ([]Volume, error) {
 	r, err := cl.lister(ctx)
 	if err != nil {
 		return nil, err

@@ -47,15 +47,15 @@ func WithPriority(ctx context.Context) context.Context {
 	return context.WithValue(ctx, priorityKey{}, true)
 }
 
-// A noTurnError means that a reader has left the queue before its turn.
-type noTurnError struct{ cause error }
+// A leftQueueError means that a reader has left the queue before its turn.
+type leftQueueError struct{ cause error }
 
-func (e noTurnError) Error() string { return e.cause.Error() }
+func (e leftQueueError) Error() string { return e.cause.Error() }
 
-func (e noTurnError) Unwrap() error { return e.cause }
+func (e leftQueueError) Unwrap() error { return e.cause }
 
-// HadNoTurn reports whether a read of a backup server has failed in writ's own queue. Such an error says nothing about the backup.
-func HadNoTurn(err error) bool { return errors.As(err, new(noTurnError)) }
+// LeftQueue reports whether a read of a backup server has failed in writ's own queue. Such an error says nothing about the backup.
+func LeftQueue(err error) bool { return errors.As(err, new(leftQueueError)) }
 
 // A stall tells the waiting readers to give up.
 type stall struct {
@@ -83,7 +83,7 @@ func newLane() *lane {
 func (l *lane) do(ctx context.Context, r laneRead) error {
 	err := l.enter(ctx)
 	if err != nil {
-		return &api.RequestError{Method: http.MethodGet, Path: r.path, Err: noTurnError{err}}
+		return &api.RequestError{Method: http.MethodGet, Path: r.path, Err: leftQueueError{err}}
 	}
 
 	s := l.stall.Load()

@@ -33,7 +33,7 @@ type Fallback struct {
 
 // A FrontChoice remembers the front node. Clusters with the same configuration can share one.
 type FrontChoice struct {
-	turn chan struct{}               // held during a choice
+	lock chan struct{}               // held during a choice
 	last atomic.Pointer[frontChosen] // nil before the first choice
 
 	members atomic.Pointer[State] // the last answer of a member with quorum; nil before the first
@@ -45,7 +45,7 @@ type frontChosen struct {
 }
 
 // NewFrontChoice returns a choice that hasn't been made yet.
-func NewFrontChoice() *FrontChoice { return &FrontChoice{turn: make(chan struct{}, 1)} }
+func NewFrontChoice() *FrontChoice { return &FrontChoice{lock: make(chan struct{}, 1)} }
 
 func (c *FrontChoice) current() frontChosen {
 	if last := c.last.Load(); last != nil {
@@ -59,7 +59,7 @@ func (cl *Cluster) ChooseFrontAtFirstUse(choice *FrontChoice) {
 	cl.front = choice
 	cl.PickFront = func(ctx context.Context) api.Endpoint {
 		if choice.last.Load() == nil {
-			cl.chooseInTurn(ctx, false)
+			cl.chooseAlone(ctx, false)
 		}
 		return cl.chosenFront(ctx)
 	}
@@ -80,16 +80,16 @@ func (cl *Cluster) Fallback() (Fallback, bool) {
 
 // ChooseFront chooses the usual node if it has quorum, and otherwise the first node, by name, that can replace it. If none can, the front
 // node stays. ChooseFront sends nothing unless several nodes are configured.
-func (cl *Cluster) ChooseFront(ctx context.Context) { cl.chooseInTurn(ctx, true) }
+func (cl *Cluster) ChooseFront(ctx context.Context) { cl.chooseAlone(ctx, true) }
 
-func (cl *Cluster) chooseInTurn(ctx context.Context, again bool) {
+func (cl *Cluster) chooseAlone(ctx context.Context, again bool) {
 	if !cl.hasSeveralNodes() {
 		return
 	}
-	if !wait.ForSlot(ctx, cl.front.turn) {
+	if !wait.ForSlot(ctx, cl.front.lock) {
 		return
 	}
-	defer func() { <-cl.front.turn }()
+	defer func() { <-cl.front.lock }()
 	if !again && cl.front.last.Load() != nil {
 		return
 	}

@@ -237,7 +237,7 @@ func TestLocate(t *testing.T) {
 			"gone, quorum only just back", script{
 				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
 				proxmoxtest.NextID107:  proxmoxtest.Free107,
-				proxmoxtest.ClusterNow: proxmoxtest.InTurn(proxmoxtest.Data(proxmoxtest.NotQuorate), proxmoxtest.Data(proxmoxtest.Quorate)),
+				proxmoxtest.ClusterNow: proxmoxtest.Sequence(proxmoxtest.Data(proxmoxtest.NotQuorate), proxmoxtest.Data(proxmoxtest.Quorate)),
 			}, false, "", "not quorate",
 		},
 		{

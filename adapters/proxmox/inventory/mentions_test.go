@@ -32,7 +32,7 @@ func TestSearchesShareReads(t *testing.T) {
 		{"a read that failed", proxmoxtest.Refusal(500, "no"), func() time.Time { return start }, "nas:new"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := proxmoxtest.NewRawHost(t).On(path, proxmoxtest.InTurn(c.first, config("nas:new"))).Host()
+			h := proxmoxtest.NewRawHost(t).On(path, proxmoxtest.Sequence(c.first, config("nas:new"))).Host()
 			_, _ = h.Mentions(t.Context(), guest, start)
 			got, err := h.Mentions(t.Context(), guest, c.since())
 			if want := []inventory.Mention{{Key: "scsi0", Value: c.want}}; err != nil || !slices.Equal(got, want) {
@@ -41,7 +41,7 @@ func TestSearchesShareReads(t *testing.T) {
 		})
 	}
 	t.Run("a read below ReadOnce", func(t *testing.T) {
-		h := proxmoxtest.NewRawHost(t).On(path, proxmoxtest.InTurn(config("nas:old"), config("nas:new"))).Host()
+		h := proxmoxtest.NewRawHost(t).On(path, proxmoxtest.Sequence(config("nas:old"), config("nas:new"))).Host()
 		once := h.ReadOnce(t.Context())
 		_, _ = h.Mentions(once, guest, start)
 		got, err := h.Mentions(once, guest, time.Now())
@@ -55,7 +55,7 @@ func TestSearchesShareReads(t *testing.T) {
 			close(asked)
 			return true
 		}
-		h := proxmoxtest.NewRawHost(t).On(path, proxmoxtest.InTurn(hang, config("nas:new"))).Host()
+		h := proxmoxtest.NewRawHost(t).On(path, proxmoxtest.Sequence(hang, config("nas:new"))).Host()
 		impatient, giveUp := context.WithCancel(t.Context())
 		go func() { _, _ = h.Mentions(impatient, guest, start) }()
 		<-asked

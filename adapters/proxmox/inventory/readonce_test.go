@@ -15,7 +15,7 @@ func TestReadOnce(t *testing.T) {
 		return proxmoxtest.Data(`{"digest":"` + strings.Repeat(d, 40) + `"}`)
 	}
 	h := proxmoxtest.NewRawHost(t).On("GET /nodes/pve1/qemu/106/config",
-		proxmoxtest.InTurn(proxmoxtest.Refusal(500, "no"), digest("a"), digest("b"), digest("c"))).Host()
+		proxmoxtest.Sequence(proxmoxtest.Refusal(500, "no"), digest("a"), digest("b"), digest("c"))).Host()
 	guest := op.Guest{Type: op.QEMU, VMID: 106}
 	once := h.ReadOnce(t.Context())
 	if _, err := h.ReadDigest(once, "pve1", guest); err == nil {

@@ -32,7 +32,7 @@ const newRows = 50
 // nodeStarts is what a node's tasks have shown so far. It outlasts the node's own history. Times are by this machine's
 // clock, and are the latest at which something can have happened.
 type nodeStarts struct {
-	turn chan struct{} // a lock for the other fields that callers can stop waiting for
+	lock chan struct{} // guards the other fields; callers can stop waiting for it
 
 	read    time.Time         // when the last successful read began
 	last    string            // the newest ended task
@@ -74,14 +74,14 @@ func (cl *Cluster) followStarts(ctx context.Context, node string, use func(*node
 	cl.mu.Lock()
 	n := cl.starts[node]
 	if n == nil {
-		n = &nodeStarts{turn: make(chan struct{}, 1), started: make(map[int]start), moved: make(map[int]time.Time)}
+		n = &nodeStarts{lock: make(chan struct{}, 1), started: make(map[int]start), moved: make(map[int]time.Time)}
 		cl.starts[node] = n
 	}
 	cl.mu.Unlock()
-	if !wait.ForSlot(ctx, n.turn) {
+	if !wait.ForSlot(ctx, n.lock) {
 		return ctx.Err()
 	}
-	defer func() { <-n.turn }()
+	defer func() { <-n.lock }()
 	if !n.read.After(asked) {
 		if err := cl.readStarts(api.ReadAgain(ctx), node, n); err != nil {
 			return err

@@ -67,7 +67,7 @@ func VolumePath(node, volid string) string {
 // opens each image, which takes about 100 ms: prefer VolumesOf and VolumesLike. The host
 // silently leaves out what the reader may not see.
 func (cl *Cluster) ListVolumes(ctx context.Context, node, storage string) ([]Volume, error) {
-	return cl.listInTurn(ctx, node, storage, "", Required)
+	return cl.listInLane(ctx, node, storage, "", Required)
 }
 
 // VolumesOf lists the volumes and backups of one guest. It is not for backup servers, whose reads must wait for their turn.
@@ -100,7 +100,7 @@ func (cl *Cluster) finishedBackups(ctx context.Context, node string, s Storage, 
 		return cl.listVolumes(ctx, node, s.Name, backupsQuery(0))
 	}
 
-	rows, err := cl.listInTurn(ctx, node, s.Name, backupsQuery(vmid), need)
+	rows, err := cl.listInLane(ctx, node, s.Name, backupsQuery(vmid), need)
 	return finished(rows), err
 }
 
@@ -115,11 +115,11 @@ func (cl *Cluster) VolumesLike(ctx context.Context, node, storage, name string) 
 
 func (cl *Cluster) volumesLike(ctx context.Context, node, storage, name string, need Need) ([]Volume, error) {
 	if op.OnBackupServer(storage + ":" + name) {
-		return cl.listInTurn(ctx, node, storage, backupsQuery(op.ParseVolumeName(name).BackupOwner), need)
+		return cl.listInLane(ctx, node, storage, backupsQuery(op.ParseVolumeName(name).BackupOwner), need)
 	}
 	// A mistyped name may still be about a backup server. Finding that out isn't worth another read.
 	if strings.HasPrefix(name, "backup/") && api.HasRead(ctx, cl.ActiveFront(ctx), "/storage") {
-		return cl.listInTurn(ctx, node, storage, backupsQuery(0), Required)
+		return cl.listInLane(ctx, node, storage, backupsQuery(0), Required)
 	}
 	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {
 		return cl.listVolumes(ctx, node, storage, "?content="+kind)

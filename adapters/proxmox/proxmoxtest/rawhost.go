@@ -51,8 +51,8 @@ func Recorded(t *testing.T, name string) Answer {
 	return Raw(string(b))
 }
 
-// InTurn sends one answer after the other and then repeats the last.
-func InTurn(answers ...Answer) Answer {
+// Sequence sends one answer after the other and then repeats the last.
+func Sequence(answers ...Answer) Answer {
 	var mu sync.Mutex
 	return func(conn net.Conn, req *http.Request) bool {
 		mu.Lock()

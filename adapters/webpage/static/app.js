@@ -24,7 +24,7 @@
 
 import * as api from './api.js';
 import { element, renew } from './element.js';
-import { follow, inTurn, pause } from './live.js';
+import { follow, oneAtATime, pause } from './live.js';
 import { rememberPlace, returnToPlace, typedAt } from './place.js';
 import { keepTrue, time } from './time.js';
 import * as now from './views/now.js';
@@ -171,7 +171,7 @@ function contextFor(signal, typed = {}) {
     post: (path, body, options) => api.post(path, body, { signal, ...options }),
     remove: (path, options) => api.remove(path, { signal, ...options }),
     follow: (read, options) => {
-      look = inTurn(read);
+      look = oneAtATime(read);
       return follow(() => {
         watchForBin(look, signal);
         return look();
@@ -242,7 +242,7 @@ function frame(part) {
 }
 
 // showAudit says in the foot how the last audit went, if there was one since the service started.
-const showAudit = inTurn(async () => {
+const showAudit = oneAtATime(async () => {
   const foot = document.getElementById('foot'), link = text => element('a', { href: '#/record' }, text);
   if (!foot.firstChild) renew(foot, link('Check the record'));
   const { at, sound } = await api.get('/v1/audit').catch(() => ({}));

@@ -15,9 +15,9 @@ const rest = 4;
 
 let cursor = ''; // how far the record was when it was last asked
 
-// inTurn returns a function that calls `read` only after its previous call has ended, so that a late answer can't replace a newer one.
+// oneAtATime returns a function that calls `read` only after its previous call has ended, so that a late answer can't replace a newer one.
 // Callers that wait meanwhile share the next call.
-export function inTurn(read) {
+export function oneAtATime(read) {
   let previous = Promise.resolve(), waiting;
   return () => {
     waiting ??= previous.then(() => {

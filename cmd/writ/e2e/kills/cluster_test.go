@@ -178,8 +178,8 @@ var faults = []struct {
 
 var placeholder = regexp.MustCompile(`\{\w+\}`)
 
-// harm activates a fault. Faults of launches affect the requests of the next turn.
-func (c *databaseCluster) harm(rng *rand.Rand, coming turn) {
+// harm activates a fault. Faults of launches affect the requests of the next order.
+func (c *databaseCluster) harm(rng *rand.Rand, coming pairing) {
 	c.t.Helper()
 	f := faults[rng.IntN(len(faults))]
 	c.injected[f.name]++

@@ -23,7 +23,7 @@ type load struct {
 	mu         sync.Mutex // guards what follows, and rng
 	base       string     // of the service, or "" while it is down
 	up         chan struct{}
-	turns      []turn
+	pairings   []pairing
 	orders     []*order // signed
 	benign     []*order // delivered once
 	bystanders []pvesim.Guest
@@ -54,8 +54,8 @@ func newLoad(t *testing.T, c *databaseCluster, audience, token string, seed uint
 	t.Helper()
 	return &load{
 		t: t, cluster: c, audience: audience, rng: rand.New(rand.NewPCG(seed, 2)), up: make(chan struct{}), told: make(map[string]int),
-		client: &http.Client{Timeout: 30 * time.Second, Transport: caller{&http.Transport{MaxIdleConnsPerHost: 32}, token}},
-		turns:  turns(rand.New(rand.NewPCG(seed, 4))),
+		client:   &http.Client{Timeout: 30 * time.Second, Transport: caller{&http.Transport{MaxIdleConnsPerHost: 32}, token}},
+		pairings: pairings(rand.New(rand.NewPCG(seed, 4))),
 	}
 }
 
@@ -157,11 +157,11 @@ func (l *load) pick() (*order, string) {
 	return l.orders[l.rng.IntN(n)], wait
 }
 
-// next is the turn of the order that is made now, or of one after that.
-func (l *load) next(after int) turn { return l.turns[(l.made+after)%len(l.turns)] }
+// next is the pairing of the order that is made now, or of one after that.
+func (l *load) next(after int) pairing { return l.pairings[(l.made+after)%len(l.pairings)] }
 
 // coming is next for callers without the lock.
-func (l *load) coming(after int) turn {
+func (l *load) coming(after int) pairing {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.next(after)

@@ -14,19 +14,19 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A turn is one class on one kind of target.
-type turn struct {
+// A pairing is one class on one kind of target.
+type pairing struct {
 	about *class.Description
 	on    class.Kind
 }
 
-// turns returns all turns in random order.
-func turns(rng *rand.Rand) []turn {
-	var all []turn
+// pairings returns all pairings in random order.
+func pairings(rng *rand.Rand) []pairing {
+	var all []pairing
 	for _, d := range class.All() {
 		for on := class.VM; on <= class.Disk; on++ {
 			if d.ActsOn(on) && d.OrderedBy == "" {
-				all = append(all, turn{d, on})
+				all = append(all, pairing{d, on})
 			}
 		}
 	}
@@ -34,7 +34,7 @@ func turns(rng *rand.Rand) []turn {
 	return all
 }
 
-func (t turn) class() op.Class { return op.Class(t.about.Name) }
+func (t pairing) class() op.Class { return op.Class(t.about.Name) }
 
 // A target is created for one order.
 type target struct {
@@ -61,7 +61,7 @@ func (t target) hit(e cluster.Effect) bool {
 }
 
 // newTarget creates the n-th target in the state that the class needs.
-func (c *databaseCluster) newTarget(n int, t turn) (target, error) {
+func (c *databaseCluster) newTarget(n int, t pairing) (target, error) {
 	switch {
 	case t.on.IsGuest():
 		return c.newGuest(n, t)
@@ -72,7 +72,7 @@ func (c *databaseCluster) newTarget(n int, t turn) (target, error) {
 }
 
 // newGuest creates a guest with any free VMID, often one that an earlier order has freed.
-func (c *databaseCluster) newGuest(n int, t turn) (target, error) {
+func (c *databaseCluster) newGuest(n int, t pairing) (target, error) {
 	kind := pvesim.QEMU
 	if t.on == class.Container {
 		kind = pvesim.LXC
@@ -110,7 +110,7 @@ func (c *databaseCluster) backup(vmid int) (string, error) {
 }
 
 // newVolume creates an unused disk, or a backup of another guest.
-func (c *databaseCluster) newVolume(n int, t turn) (made target, err error) {
+func (c *databaseCluster) newVolume(n int, t pairing) (made target, err error) {
 	made.intent = op.Intent{Class: t.class(), Target: op.Target{Node: c.node(n)}}
 	if t.about.Requires(class.HoldsBackup) {
 		if made.guest, err = c.bystander(n); err != nil {
@@ -136,7 +136,7 @@ func diskName(n int) string {
 }
 
 // newHardware adds a disk, and creates a pool on it unless the disk itself is wiped.
-func (c *databaseCluster) newHardware(n int, t turn) (target, error) {
+func (c *databaseCluster) newHardware(n int, t pairing) (target, error) {
 	c.plugged++
 	if c.plugged >= maxHardware() {
 		return target{}, fmt.Errorf("the policy names only %d pools and disks", maxHardware())

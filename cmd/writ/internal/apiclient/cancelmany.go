@@ -37,8 +37,8 @@ func CallEach[T any](ctx context.Context, items []T, call func(item T)) {
 	began := time.Now()
 	for i, item := range items {
 		if i >= firstBurst {
-			turn := began.Add(time.Duration(i-firstBurst) * time.Second / route.MinUrgentRate)
-			_ = clock.System{}.Wait(ctx, time.Until(turn))
+			due := began.Add(time.Duration(i-firstBurst) * time.Second / route.MinUrgentRate)
+			_ = clock.System{}.Wait(ctx, time.Until(due))
 		}
 		calls.Go(func() error {
 			call(item)

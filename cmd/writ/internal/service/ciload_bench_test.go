@@ -106,11 +106,11 @@ func sampleOf(b *testing.B, do func()) sample {
 	return sample{time.Since(began), processorTime(b) - used}
 }
 
-// compareInTurns reports the medians of a measure at two sizes, and their ratio. The sizes take turns, so that other load affects both.
-func compareInTurns(b *testing.B, name string, turns int, measure func(size int) sample) {
+// compareSizes reports the medians of a measure at two sizes, and their ratio. The sizes alternate, so that other load affects both.
+func compareSizes(b *testing.B, name string, rounds int, measure func(size int) sample) {
 	b.Helper()
 	var took, cpu [2][]time.Duration
-	for range turns {
+	for range rounds {
 		for size := range took {
 			s := measure(size)
 			took[size], cpu[size] = append(took[size], s.took), append(cpu[size], s.cpu)
@@ -158,8 +158,8 @@ func benchReusedVMID(b *testing.B, few, many int) {
 		return took
 	}
 	for b.Loop() {
-		compareInTurns(b, "first", 1, remove) // after a start, the service reads the VMID's history once
-		compareInTurns(b, "removal", 15, remove)
+		compareSizes(b, "first", 1, remove) // after a start, the service reads the VMID's history once
+		compareSizes(b, "removal", 15, remove)
 	}
 }
 
@@ -192,7 +192,7 @@ func benchFullBin(b *testing.B, waiting int) {
 		s.sim.SetLoad(ciLoad)
 	}
 	for b.Loop() {
-		compareInTurns(b, "removal", 15, func(size int) sample { return remove(size, 1) })
+		compareSizes(b, "removal", 15, func(size int) sample { return remove(size, 1) })
 	}
 }
 
@@ -223,9 +223,9 @@ func benchEndedStays(b *testing.B, few, many int) {
 	}
 	for b.Loop() {
 		for _, command := range []string{"status", "bin"} {
-			compareInTurns(b, command, 31, func(size int) sample { return sampleOf(b, func() { sites[size].listBin(command) }) })
+			compareSizes(b, command, 31, func(size int) sample { return sampleOf(b, func() { sites[size].listBin(command) }) })
 		}
-		compareInTurns(b, "audit-of-stay", 3, func(size int) sample {
+		compareSizes(b, "audit-of-stay", 3, func(size int) sample {
 			all := sampleOf(b, func() { sites[size].auditStays(stays[size], waiting) })
 			n := time.Duration(stays[size] + waiting/2) // a guest that waits has half of a stay's events
 			return sample{all.took / n, all.cpu / n}

@@ -81,7 +81,7 @@ func (g *gatewayServer) start(ctx context.Context, w *workers) error {
 	transport := pvehost.NewTransport(s.Host, s.trust.TLSAt)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Front: transport.Front, Transport: transport, Now: clock.System{}.Now,
-		Clients: g.clients.current, Accepted: markKnown, ReadInTurn: s.Host.ReadInTurn,
+		Clients: g.clients.current, Accepted: markKnown, ReadInLane: s.Host.ReadInLane,
 	})
 	g.checker.Store(gateway.NewCallers(gateway.CallersConfig{Host: host, Front: transport.Front, Transport: transport, Now: clock.System{}.Now}))
 	g.relay = gateway.NewRelay(gateway.RelayConfig{

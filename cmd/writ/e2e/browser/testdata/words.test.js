@@ -10,7 +10,7 @@ import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { keptText, rotationWarning, toolsWarning } from '../static/keepresult.js';
-import { inTurn } from '../static/live.js';
+import { oneAtATime } from '../static/live.js';
 import { toldOnce } from '../static/once.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
@@ -105,7 +105,7 @@ test('the same trouble is told once, and another one separately', () => {
 
 test('reads take turns, even after a failure', async () => {
   const reads = [];
-  const read = inTurn(() => new Promise((done, fail) => reads.push({ done, fail })));
+  const read = oneAtATime(() => new Promise((done, fail) => reads.push({ done, fail })));
   const first = read();
   await new Promise(setImmediate);
 
