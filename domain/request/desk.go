@@ -108,7 +108,8 @@ func NewDesk(
 		obstacleCache: make(map[op.Nonce]cachedObstacles),
 	}
 	d.restore.lock = make(chan struct{}, 1)
-	d.keeper = d.newKeeper()
+	d.keeper = keeper.New(who, store, clock, policies, ops, cluster, views, orders, service, keepersDesk{d},
+		keeper.Options{Bin: opts.Bin, Go: opts.Go, MaxPause: opts.MaxPause})
 	return d, nil
 }
 

@@ -14,18 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// newKeeper returns the keeper of the guests that wait for the desk's requests.
-func (d *Desk) newKeeper() *keeper.Keeper {
-	c := d.cfg
-	return keeper.New(keeper.Config{
-		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
-		Detacher: c.Host, Pins: c.Host, Desk: keepersDesk{d}, PastPolicy: d.loadPolicy, Batch: batch.Since,
-		OnGuest: c.Views.OnGuest, Guests: c.Views.Guests, Frozen: c.StandingOrders.CheckNotFrozen, UnfrozenAt: c.StandingOrders.UnfrozenAt,
-		Witness: c.Service.Witness, AllUpgraded: c.Service.CheckAllUpgraded, AliveAt: c.Service.AliveAt(), SaveAliveAt: c.Service.SaveAliveAt,
-		Bin: c.Bin, Go: c.Go, MaxPause: c.MaxPause,
-	})
-}
-
 // Refresh looks at a guest that waits, and records what has become of it. It doesn't release the guest's order.
 func (d *Desk) Refresh(ctx context.Context, vmid int) error {
 	epoch, err := d.leaderEpoch()
@@ -78,6 +66,14 @@ func (k keepersDesk) Recheck(n op.Nonce) { k.desk.markDirty(n) }
 func (k keepersDesk) Halted() error {
 	_, err := k.desk.acceptingEpoch()
 	return err
+}
+
+func (k keepersDesk) PastPolicy(ctx context.Context, serial uint64) (gate.Loaded, error) {
+	return k.desk.loadPolicy(ctx, serial)
+}
+
+func (keepersDesk) Batch(ctx context.Context, since time.Time) context.Context {
+	return batch.Since(ctx, since)
 }
 
 // A guestOrder implements keeper.Request.

@@ -32,8 +32,6 @@ type Engine interface {
 type Host interface {
 	TargetReader
 	keeper.Host
-	host.Detacher
-	host.PinReader
 	// ReadOwnMarks is ReadGuest without the marks of other installations.
 	ReadOwnMarks(ctx context.Context, target op.Target) (op.Observed, error)
 	// ReadAhead begins a request's look with several reads at once.
@@ -58,16 +56,13 @@ type Lister interface {
 
 // Views find orders and guests, whose own streams the desk then reads.
 type Views interface {
+	keeper.Views
 	Requests() Lister
 	// AwaitRequests waits until the view behind Requests is built.
 	AwaitRequests(ctx context.Context) error
-	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
-	Guests(ctx context.Context) ([]string, error)
 	// InBin returns the guests in the recycle bin by VMID, as the ledger has them now.
 	InBin(ctx context.Context) (map[int]*bin.Guest, error)
 
-	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
-	OnGuest(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
 	// OpsIn lists the ops on a guest that began since a time, and are in a state. It may lag behind the ledger.
 	OpsIn(ctx context.Context, state op.State, vmid int, since time.Time) ([]op.Nonce, error)
 	// UnfinishedOn lists at least the gateway's open calls and the ops in flight, on the targets that a filter accepts. It includes
@@ -91,16 +86,14 @@ type Views interface {
 // StandingOrders are the standing orders and their freeze. *standing.Book implements it.
 type StandingOrders interface {
 	engine.StandingOrders
-	// CheckNotFrozen returns why nothing may be destroyed unattended, or nil.
-	CheckNotFrozen(ctx context.Context) error
+	keeper.Freeze
 	// FrozenAt returns when the present freeze began.
 	FrozenAt(ctx context.Context) (time.Time, error)
-	// UnfrozenAt returns when the last freeze ended; zero if none has.
-	UnfrozenAt(ctx context.Context) (time.Time, error)
 }
 
 // A Service is the process in which a desk runs.
 type Service interface {
+	keeper.Service
 	// Random returns 128 unpredictable bits for a nonce.
 	Random() op.Claim
 	// CheckSpace returns why nothing more should be recorded, or nil.
@@ -108,14 +101,6 @@ type Service interface {
 	// CheckViews returns why the views have stopped, or nil. People then get no notices about the recycle bin, and can't list it. So
 	// that time counts as an outage, which extends the time in which they can keep a guest.
 	CheckViews() error
-	// CheckAllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil.
-	CheckAllUpgraded() error
-	// AliveAt returns when the previous process last worked, and SaveAliveAt saves that for the next one. The zero time counts as a
-	// long outage.
-	AliveAt() time.Time
-	SaveAliveAt(now time.Time)
-	// Witness leaves an entry for an event in the host's register, so that a restore can't undo a keep unnoticed. It may be repeated.
-	Witness(ctx context.Context, stream string, revision uint64) error
 	// Rollbacks returns the restores of the ledger. They correct the answers about orders that may have run after a backup.
 	Rollbacks() Rollbacks
 }

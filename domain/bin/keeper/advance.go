@@ -321,7 +321,7 @@ func (a *advance) witness(ctx context.Context) {
 	if !now.Before(entry.witnessAt) {
 		ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 		defer cancel()
-		if a.cfg.Witness(ctx, g.Stream, g.Revoked) == nil {
+		if a.cfg.Service.Witness(ctx, g.Stream, g.Revoked) == nil {
 			a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.witnessed, entry.witnessAt = g.Revoked, time.Time{} })
 			return
 		}

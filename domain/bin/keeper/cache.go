@@ -192,7 +192,7 @@ type watch struct {
 
 	term    uint64 // in which the keeper last worked
 	aliveAt time.Time
-	// outage only postpones days, and DayMoved records that. A new process counts from Config.AliveAt, which is saved only after
+	// outage only postpones days, and DayMoved records that. A new process counts from Service.AliveAt, which is saved only after
 	// stableAfter. So a restart or another instance sees a longer outage, and gives people more time.
 	outage  bin.Outage
 	counted bool // the outage was added to the recorded days of all guests
@@ -230,7 +230,7 @@ func (k *Keeper) listGuests(ctx context.Context, epoch uint64) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	streams, err := k.cfg.Guests(ctx)
+	streams, err := k.cfg.Views.Guests(ctx)
 	if err != nil {
 		return refusal.Unavailable("the guests that wait can't be listed yet: %v", err)
 	}

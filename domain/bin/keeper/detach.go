@@ -63,7 +63,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 
 func (a *advance) detach(ctx context.Context, d Detach) (sent bool, err error) {
 	a.finishDetach(ctx) // a crash may have interrupted an earlier detach
-	plan, err := a.cfg.Detacher.PlanDetach(ctx, d.Target, d.Drives)
+	plan, err := a.cfg.Host.PlanDetach(ctx, d.Target, d.Drives)
 	if err != nil {
 		return false, refusal.Unavailable("can't look at %s: %v", a.guest.Name(), err)
 	}
@@ -127,7 +127,7 @@ func (a *advance) mayLift(ctx context.Context) error {
 // lift removes the protection, and returns the guest without it. The host can report an error after it has written, so a read
 // decides.
 func (a *advance) lift(ctx context.Context, before op.Observed) (op.Observed, error) {
-	err := a.cfg.Detacher.SetProtection(ctx, before, false)
+	err := a.cfg.Host.SetProtection(ctx, before, false)
 	a.look.LiftAnswered = err == nil || host.IsDefinite(err)
 	if host.IsDefinite(err) {
 		// If the protection is gone all the same, people have just removed it, and it must not come back.
@@ -190,7 +190,7 @@ func (a *advance) readDetaching(ctx context.Context) error {
 func (a *advance) reprotect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	if err := a.cfg.Detacher.SetProtection(ctx, a.look.Guest.Observed, true); err != nil {
+	if err := a.cfg.Host.SetProtection(ctx, a.look.Guest.Observed, true); err != nil {
 		a.look.Failure = journal.FitText(err.Error())
 	}
 	a.look.Guest = nil

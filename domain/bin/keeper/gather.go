@@ -88,7 +88,7 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 
 	l.Frozen = ""
 	if g.State == bin.StateDue {
-		if err := a.cfg.Frozen(ctx); err != nil {
+		if err := a.cfg.Freeze.CheckNotFrozen(ctx); err != nil {
 			l.Frozen = err.Error()
 		}
 	}

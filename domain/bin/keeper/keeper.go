@@ -41,6 +41,8 @@ type Engine interface {
 
 // A Host reads guests for the keeper.
 type Host interface {
+	host.Detacher
+	host.PinReader
 	// FindGuest returns the target with a VMID; false if there is none.
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	// ReadGuest reads a guest's configuration and status.
@@ -89,6 +91,10 @@ type Desk interface {
 	Recheck(n op.Nonce)
 	// Halted returns why no op may start, or nil.
 	Halted() error
+	// PastPolicy reads a policy that is or was in force.
+	PastPolicy(ctx context.Context, serial uint64) (gate.Loaded, error)
+	// Batch returns a context under which a request's surveys share the reads of other guests since a time.
+	Batch(ctx context.Context, since time.Time) context.Context
 }
 
 // A Request is the order of a guest, as it was when the desk read it.
@@ -119,48 +125,61 @@ type StandingRequest interface {
 	WhyUncovered(ctx context.Context, p *gate.Policy) (string, error)
 }
 
-// Config is what a keeper needs. The request desk builds it from its own parts, so only Go may be nil.
-type Config struct {
+// Views find guests and ops, whose own streams the keeper then reads.
+type Views interface {
+	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
+	Guests(ctx context.Context) ([]string, error)
+	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
+	OnGuest(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+}
+
+// A Freeze stops all unattended destroys while it lasts.
+type Freeze interface {
+	// CheckNotFrozen returns why nothing may be destroyed unattended, or nil.
+	CheckNotFrozen(ctx context.Context) error
+	// UnfrozenAt returns when the last freeze ended; zero if none has.
+	UnfrozenAt(ctx context.Context) (time.Time, error)
+}
+
+// A Service is the process in which a keeper runs.
+type Service interface {
+	// CheckAllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil.
+	CheckAllUpgraded() error
+	// AliveAt returns when the previous process last worked, and SaveAliveAt saves that for the next one. The zero time counts as a
+	// long outage.
+	AliveAt() time.Time
+	SaveAliveAt(now time.Time)
+	// Witness leaves an entry for an event in the host's register, so that a restore can't undo a keep unnoticed. It may be repeated.
+	Witness(ctx context.Context, stream string, revision uint64) error
+}
+
+// Options are the keeper's share of request.Options, which describes them.
+type Options struct {
+	Bin      bool
+	Go       func(func())
+	MaxPause time.Duration
+}
+
+// A config holds the arguments of New.
+type config struct {
+	Options
+
 	Identity journal.Identity
 	Store    eventstore.Store
+	Clock    journal.Clock
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
-	Detacher host.Detacher
-	Pins     host.PinReader
-	// AllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil.
-	AllUpgraded func() error
-	Desk        Desk
-	Clock       journal.Clock
-	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
-	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
-	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
-	Guests func(ctx context.Context) ([]string, error)
-	// Witness leaves an entry for an event in the host's register. It may be repeated.
-	Witness func(ctx context.Context, stream string, revision uint64) error
-	// AliveAt is when the previous process was last running, and SaveAliveAt saves that time for the next one.
-	AliveAt     time.Time
-	SaveAliveAt func(now time.Time)
-	// MaxPause is the longest pause that doesn't count as an outage. A suspended machine causes such pauses.
-	MaxPause time.Duration
-	// Bin is true if this service has a recycle bin, which needs a service user.
-	Bin bool
-	// Frozen returns why nothing may be destroyed unattended, or nil.
-	Frozen func(ctx context.Context) error
-	// UnfrozenAt returns when the last freeze ended; zero if none has.
-	UnfrozenAt func(ctx context.Context) (time.Time, error)
-	// Batch returns a context under which a request's surveys share the reads of other guests since a time.
-	Batch func(ctx context.Context, since time.Time) context.Context
-	// Go runs a function in the background. Without it, Reconcile waits for a guest whose host hangs.
-	Go func(func())
-	// PastPolicy reads a policy that is or was in force.
-	PastPolicy func(ctx context.Context, serial uint64) (gate.Loaded, error)
+	Views    Views
+	Freeze   Freeze
+	Service  Service
+	Desk     Desk
 }
 
 // A Keeper moves the guests that wait from state to state. Only the leader may call the methods that take an epoch. All methods
 // may be called concurrently.
 type Keeper struct {
-	cfg       Config
+	cfg       config
 	busyLanes atomic.Pointer[claim] // see seemsQueued
 	leaving   chan struct{}         // a semaphore: see putInLine
 	pins      pinQueue
@@ -181,12 +200,16 @@ const (
 // noBin is why guests stay in the recycle bin after host.proxmox.user was removed.
 const noBin = "the recycle bin needs a service user (host.proxmox.user), which this service no longer has"
 
-// New returns a keeper.
-func New(cfg Config) *Keeper {
+// New returns a keeper. Its parts are arguments, so that a missing one doesn't compile.
+func New(
+	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
+	views Views, freeze Freeze, service Service, desk Desk, opts Options,
+) *Keeper {
 	return &Keeper{
-		cfg: cfg, leaving: make(chan struct{}, maxLeaving),
-		pins:       pinQueue{record: journal.New(cfg.Store, cfg.Clock, bin.PinJournal()), entries: make(map[int]pinEntry)},
-		guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: cfg.AliveAt},
+		cfg:        config{opts, who, store, clock, policies, ops, cluster, views, freeze, service, desk},
+		leaving:    make(chan struct{}, maxLeaving),
+		pins:       pinQueue{record: journal.New(store, clock, bin.PinJournal()), entries: make(map[int]pinEntry)},
+		guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: service.AliveAt()},
 	}
 }
 

@@ -21,7 +21,7 @@ func (k *Keeper) handOver(g bin.Guest) {
 	})
 }
 
-// TakeUpKept is Reconcile for the guests that this process has just kept. It returns at once, and does nothing without Config.Go.
+// TakeUpKept is Reconcile for the guests that this process has just kept. It returns at once, and does nothing without Options.Go.
 func (k *Keeper) TakeUpKept(ctx context.Context, epoch uint64) {
 	var streams []string
 	k.mu.Lock()

@@ -101,7 +101,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 		return nil
 	}
 
-	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-a.cfg.Engine.MaxClockSkew()))
+	nonces, err := a.cfg.Views.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-a.cfg.Engine.MaxClockSkew()))
 	for _, n := range nonces {
 		o, err := a.loadOp(ctx, n)
 		switch {
@@ -127,7 +127,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 // FencedUntil returns the latest time at which a lost request to destroy a guest may still arrive, even one that people have
 // voided since.
 func (k *Keeper) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
-	nonces, err := k.cfg.OnGuest(ctx, vmid, k.cfg.Clock.Now().Add(-fenceDuration))
+	nonces, err := k.cfg.Views.OnGuest(ctx, vmid, k.cfg.Clock.Now().Add(-fenceDuration))
 	if err != nil {
 		return time.Time{}, refusal.Unavailable("can't check for lost requests: %v", err)
 	}

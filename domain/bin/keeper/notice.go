@@ -45,7 +45,7 @@ func (k *Keeper) Heartbeat() bin.Outage {
 	outage, saves := w.outage, w.term != 0 && w.counted
 	k.mu.Unlock()
 	if saves && now.Sub(outage.Until) > stableAfter {
-		k.cfg.SaveAliveAt(now)
+		k.cfg.Service.SaveAliveAt(now)
 	}
 	return outage
 }
@@ -74,7 +74,7 @@ func (k *Keeper) watchFreeze(ctx context.Context) {
 	if !k.hasGuest(func(entry *guestEntry) bool { return !entry.next.IsZero() }) {
 		return
 	}
-	at, _ := k.cfg.UnfrozenAt(ctx) // the next Reconcile tries again
+	at, _ := k.cfg.Freeze.UnfrozenAt(ctx) // the next Reconcile tries again
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if at.After(k.watch.unfrozenAt) {
@@ -92,7 +92,7 @@ func (a *advance) gatherPastUndo(ctx context.Context) error {
 	}
 
 	for serial := a.request.PolicySerial() + 1; serial < a.policy.Serial(); serial++ {
-		loaded, err := a.cfg.PastPolicy(ctx, serial)
+		loaded, err := a.cfg.Desk.PastPolicy(ctx, serial)
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (a *advance) gatherReleases(ctx context.Context) (err error) {
 	if !g.InBin() || (g.State != bin.StateWaiting && g.State != bin.StateDue) {
 		return nil
 	}
-	if a.look.UnfrozenAt, err = a.cfg.UnfrozenAt(ctx); err != nil {
+	if a.look.UnfrozenAt, err = a.cfg.Freeze.UnfrozenAt(ctx); err != nil {
 		return refusal.Unavailable("the record of freezes can't be read: %v", err)
 	}
 	if g.State == bin.StateDue {
@@ -130,7 +130,7 @@ func (a *advance) relaxedAt(ctx context.Context) (time.Time, error) {
 	}
 	var ended time.Time
 	for serial := a.policy.Serial(); serial > 0 && (ended.IsZero() || ended.After(g.Day)); serial-- {
-		loaded, err := a.cfg.PastPolicy(ctx, serial)
+		loaded, err := a.cfg.Desk.PastPolicy(ctx, serial)
 		if err != nil {
 			return time.Time{}, err
 		}

@@ -166,9 +166,9 @@ func (k *Keeper) mayChangePins(ctx context.Context) bool {
 	defer cancel()
 
 	longest := shortHostTimeout // the instances' reports are in memory
-	err := k.cfg.AllUpgraded()
+	err := k.cfg.Service.CheckAllUpgraded()
 	if err == nil {
-		longest, err = maxPinPause, k.cfg.Pins.CheckPinRights(ctx)
+		longest, err = maxPinPause, k.cfg.Host.CheckPinRights(ctx)
 	}
 
 	k.pins.locked(func() { k.pins.blocked = k.pins.blocked.after(err, k.cfg.Clock.Now(), longest) })

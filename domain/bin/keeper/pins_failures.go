@@ -45,7 +45,7 @@ func (k *Keeper) readNotes(ctx context.Context, backups []op.Target, failedAt ba
 		}
 
 		brief, cancel := context.WithTimeout(ctx, hostTimeout)
-		notes, err := k.cfg.Pins.ReadPinNotes(brief, backup)
+		notes, err := k.cfg.Host.ReadPinNotes(brief, backup)
 		cancel()
 		if err == nil {
 			all[backup.Volume] = notes

@@ -38,7 +38,7 @@ func (k *Keeper) searchPinsIfDue(ctx context.Context, mayAct func() bool) {
 func (k *Keeper) searchPins(ctx context.Context, record bin.PinRecord) error {
 	brief, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	places, failure := k.cfg.Pins.BackupPlaces(brief)
+	places, failure := k.cfg.Host.BackupPlaces(brief)
 
 	for _, place := range places {
 		failure = cmp.Or(failure, k.searchPinsIn(ctx, record, place))

@@ -244,7 +244,7 @@ func (p *pinPass) listIn(ctx context.Context, place host.BackupPlace) (host.Back
 func (k *Keeper) listBackups(ctx context.Context, place host.BackupPlace, vmid int) (host.BackupList, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	list, err := k.cfg.Pins.ListBackups(ctx, place, vmid)
+	list, err := k.cfg.Host.ListBackups(ctx, place, vmid)
 	if err != nil {
 		return list, fmt.Errorf("the backups on storage %s can't be listed: %w", place.Storage, err)
 	}

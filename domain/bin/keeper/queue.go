@@ -168,7 +168,7 @@ func (a *advance) inQueueBatch(ctx context.Context) context.Context {
 		return ctx
 	}
 	now := a.cfg.Clock.Now()
-	return a.cfg.Batch(ctx, now.Add(-min(queueSharesFor, now.Sub(a.guest.Day))))
+	return a.cfg.Desk.Batch(ctx, now.Add(-min(queueSharesFor, now.Sub(a.guest.Day))))
 }
 
 // seemsQueued reports whether a guest is waiting for another destroy on its storages. It is for standbys, and only reads the ledger.
@@ -188,7 +188,7 @@ func (k *Keeper) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bo
 func (k *Keeper) readBusyLanes(ctx context.Context, now time.Time) (all []lane) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	streams, _ := k.cfg.Guests(ctx)
+	streams, _ := k.cfg.Views.Guests(ctx)
 	for _, stream := range streams {
 		if g, err := k.Load(ctx, stream); err == nil && g.State == bin.StateDestroying && now.Sub(g.At) < stuckAfter {
 			all = append(all, k.lanesOf(ctx, g)...)
