@@ -23,11 +23,15 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// chromiumProgram is Chromium without its windows and services, which would take a third of the tests' processor time.
+// Debian's package has the same name.
+const chromiumProgram = "chromium-headless-shell"
+
 // closeChromium ends the one Chromium of all tests, if there is one.
 var closeChromium = func() {}
 
 var startChromium = sync.OnceValues(func() (context.Context, error) {
-	path, err := exec.LookPath("chromium")
+	path, err := exec.LookPath(chromiumProgram)
 	if err != nil {
 		return nil, err
 	}
@@ -43,16 +47,11 @@ var startChromium = sync.OnceValues(func() (context.Context, error) {
 		"disable-client-side-phishing-detection", "disable-breakpad", "disable-extensions",
 		// Pages in the background must keep running.
 		"disable-background-timer-throttling", "disable-backgrounding-occluded-windows", "disable-renderer-backgrounding",
+		"disable-ipc-flooding-protection", // or Chromium ignores navigations after 200 in ten seconds
 		"disable-dev-shm-usage", "mute-audio",
 	} {
 		options = append(options, chromedp.Flag(flag, true))
 	}
-	// Each person has a window, for which Chromium would start further processes that render no page of writ's.
-	const unusedRenderers = "WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,WebUIReloadButton," +
-		"PreloadTopChromeWebUI,SpareRendererForSitePerProcess"
-	options = append(options, chromedp.Flag("disable-features", "Translate,OptimizationHints,MediaRouter,"+unusedRenderers),
-		chromedp.Flag("disable-ipc-flooding-protection", true), // or Chromium ignores navigations after 200 in ten seconds
-		chromedp.Flag("password-store", "basic"))
 	allocator, _ := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ := chromedp.NewContext(allocator)
 	if err := chromedp.Do(ctx); err != nil {
@@ -72,7 +71,7 @@ func chromium(t *testing.T) context.Context {
 	slowtest.OnlyInCI(t)
 	ctx, err := startChromium()
 	if err != nil {
-		t.Fatalf("no Chromium (Debian's package chromium): %v", err)
+		t.Fatalf("no Chromium (Debian's package %s): %v", chromiumProgram, err)
 	}
 	return ctx
 }
