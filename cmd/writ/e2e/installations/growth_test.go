@@ -28,7 +28,7 @@ import (
 
 var (
 	period    = flag.Duration("period", 3*time.Hour, "how long each measurement of TestNothingGrowsWithTimeAlone lasts")
-	inProcess = flag.Bool("in-process", false, "measure growth in this process")
+	inProcess = flag.Bool("in-process", false, "run a test of inOwnProcess in this process")
 )
 
 const (
@@ -40,6 +40,10 @@ const (
 
 // Each installation runs for two periods idle, and for two under a steady load. The first of each pair is for settling.
 func TestNothingGrowsWithTimeAlone(t *testing.T) {
+	if *inProcess {
+		runtime.MemProfileRate = 4096 // for memoryOfWrit. That many samples slow a test down
+	}
+
 	for _, c := range []struct {
 		name       string
 		instances  int
@@ -246,9 +250,7 @@ func (c searchCounter) Subscribe(ctx context.Context, after eventstore.Cursor, f
 // inOwnProcess runs a test with a new installation, in a process whose memory and environment are its own.
 func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 	t.Helper()
-	if *inProcess {
-		runtime.MemProfileRate = 4096
-	} else {
+	if !*inProcess {
 		slowtest.OnlyInCI(t)
 	}
 	inOwnProcessAtAnyLevel(t, instances, test)
