@@ -12,6 +12,11 @@ export class Problem extends Error {
   }
 }
 
+/**
+ * Failure is what a call throws. Other errors lack these members, so comparing their status with a number yields false.
+ * @typedef {Problem & {status: number, reason: string, retryAfter: number, halted?: boolean, damaged?: boolean, lasting?: boolean}} Failure
+ */
+
 // How long an answer may take, in ms. The service says how things stand after 25 s at the
 // latest; what changes something may have to wait for the host.
 const patience = { GET: 40_000, POST: 180_000, DELETE: 40_000 };
@@ -52,7 +57,8 @@ export function insisting(warn) {
       const began = performance.now();
       try {
         return await post(path, body, { caller, headers: { Prefer: 'respond-async' } });
-      } catch (problem) {
+      } catch (thrown) {
+        const problem = /** @type {Failure} */ (thrown);
         const mayPass = ['unavailable', 'busy', 'rate-limited'].includes(problem.reason);
         if (!mayPass || problem.halted || problem.damaged || problem.lasting) throw problem;
         if (!until) warn(`${textOf(problem)} Trying again for up to a minute.`);
@@ -67,6 +73,12 @@ export function insisting(warn) {
 
 export const remove = async (path, options) => json(await call('DELETE', path, undefined, options));
 
+/**
+ * @param {keyof typeof patience} method
+ * @param {string} path
+ * @param {object | undefined} body
+ * @param {{signal?: AbortSignal, headers?: Record<string, string>, patience?: number, usual?: number, caller?: string}} [options]
+ */
 async function call(method, path, body, options = {}) {
   const { signal, headers, patience: most = patience[method], usual = usualTime, caller = tab.caller } = options;
   const end = new AbortController();

@@ -42,6 +42,8 @@ import * as together from './views/together.js';
 import * as signIn from './views/sign-in.js';
 import * as you from './views/you.js';
 
+/** @typedef {import('./api.js').Failure} Failure */
+
 const views = {
   '': now, ops: activity, bin, op, guest, record, ask, request, together, settle, freeze, people, you, enrol: you,
   'sign-in': signIn,
@@ -63,6 +65,9 @@ let opened; // the name of the view
 let shown; // the visit, the <main> and the typed input of the view, once it has opened
 let currentAt; // when the view was last known to be current
 
+/** @param {string} id of an element that index.html always has */
+const byID = id => /** @type {HTMLElement} */ (document.getElementById(id));
+
 function setSession(now) {
   session = now;
   api.tab.caller = now?.by === 'sign-in' ? now.name : '';
@@ -82,8 +87,8 @@ async function route() {
   leave.abort();
   leave = new AbortController();
   const { signal } = leave;
-  document.getElementById('said').textContent = '';
-  document.getElementById('main').setAttribute('aria-busy', 'true');
+  byID('said').textContent = '';
+  byID('main').setAttribute('aria-busy', 'true');
   const [name, ...params] = location.hash.slice(2).split('/').map(decoded);
   const filtered = name === 'ops' && opened === name; // the same list with another filter
   opened = name;
@@ -93,8 +98,8 @@ async function route() {
     const problem = await open(place, name, params, { signal, typed });
     if (signal.aborted) return;
     const scroll = filtered ? scrollY : 0;
-    const select = filtered && document.activeElement.closest('select')?.name;
-    document.getElementById('main').replaceWith(place);
+    const select = filtered && /** @type {Element} */ (document.activeElement).closest('select')?.name;
+    byID('main').replaceWith(place);
     lost(null); // the new view is current, or says why there is none
     frame(partOf[name] ?? name);
     if (tries === 0) arrive(first, scroll, select);
@@ -124,7 +129,8 @@ async function open(place, name, params, { signal, typed }) {
     if (takeIDs.includes(name)) params = await withWholeIDs(name, params, signal);
     await views[name].show(place, params, contextFor(signal, typed));
     return undefined;
-  } catch (problem) {
+  } catch (thrown) {
+    const problem = /** @type {Failure} */ (thrown);
     if (signal.aborted) return problem;
     const context = contextFor(signal), needsSignIn = problem.status === 401;
     if (needsSignIn) {
@@ -179,7 +185,7 @@ function contextFor(signal, typed = {}) {
     },
     look: () => look(),
     title: text => { if (!signal.aborted) document.title = text ? `${text} · writ` : 'writ'; },
-    say: text => { document.getElementById('said').textContent = text; },
+    say: text => { byID('said').textContent = text; },
     go: address => { location.hash = address; },
     replace: address => location.replace(address),
     audited: showAudit,
@@ -199,7 +205,7 @@ async function watchForBin(look, signal) {
   const now = await api.get('/v1/session', { signal }).catch(() => undefined); // the next look asks again
   if (!now?.recycle_bin || signal.aborted) return;
   known.recycle_bin = true;
-  document.querySelector('#parts [href="#/bin"]').hidden = false;
+  /** @type {HTMLElement} */ (document.querySelector('#parts [href="#/bin"]')).hidden = false;
   await look().catch(() => undefined); // as above
 }
 
@@ -211,39 +217,44 @@ const sorryText = problem => element('div', { class: 'column' },
     element('p', { class: 'lead' }, problem.status === 0 ? 'This page opens as soon as it does.' : api.textOf(problem))),
   element('p', {}, element('a', { href: '#/' }, 'Back to the start')));
 
-// arrive moves the focus to the headline of a new page. A list in which the reader has just chosen with the arrow keys keeps it.
+/**
+ * arrive moves the focus to the headline of a new page. A list in which the reader has just chosen with the arrow keys keeps it.
+ * @param {boolean} first
+ * @param {number} [scroll]
+ * @param {string | false} [select] the name of that list
+ */
 function arrive(first, scroll = 0, select = '') {
   scrollTo(0, scroll);
   if (first) return;
-  const again = select && document.querySelector(`main select[name="${select}"]`);
+  const again = select && /** @type {HTMLElement | null} */ (document.querySelector(`main select[name="${select}"]`));
   if (again) {
     again.focus({ preventScroll: true });
     return;
   }
-  const heading = document.querySelector('main h1') ?? document.getElementById('main');
+  const heading = /** @type {HTMLElement | null} */ (document.querySelector('main h1')) ?? byID('main');
   heading.tabIndex = -1;
   heading.focus({ preventScroll: true });
 }
 
 function frame(part) {
-  const parts = document.getElementById('parts'), who = document.getElementById('who'), foot = document.getElementById('foot');
+  const parts = byID('parts'), who = byID('who'), foot = byID('foot');
   const reads = session?.scopes.includes('read');
   parts.hidden = !session;
-  for (const link of parts.children) {
+  for (const link of /** @type {HTMLCollectionOf<HTMLAnchorElement>} */ (parts.children)) {
     link.hidden = ['#/ops', '#/record'].includes(link.hash) ? !reads : link.hash === '#/bin' && !session?.recycle_bin && part !== 'bin';
     mark(link, link.hash.slice(2) === part);
   }
   who.hidden = !session;
   who.textContent = session?.by === 'local' ? 'You' : session?.person ?? session?.name ?? '';
   mark(who, part === 'you');
-  document.getElementById('agent').textContent = session?.audience?.split('/')[0] ?? '';
+  byID('agent').textContent = session?.audience?.split('/')[0] ?? '';
   foot.hidden = !reads || part === 'record';
   if (reads) showAudit();
 }
 
 // showAudit says in the foot how the last audit went, if there was one since the service started.
 const showAudit = oneAtATime(async () => {
-  const foot = document.getElementById('foot'), link = text => element('a', { href: '#/record' }, text);
+  const foot = byID('foot'), link = text => element('a', { href: '#/record' }, text);
   if (!foot.firstChild) renew(foot, link('Check the record'));
   const { at, sound } = await api.get('/v1/audit').catch(() => ({}));
   renew(foot, at
@@ -262,7 +273,7 @@ function lost(problem) {
     route();
     return;
   }
-  const notice = document.getElementById('notice');
+  const notice = byID('notice');
   if (!problem) currentAt = Date.now();
   notice.hidden = !problem;
   renew(notice, problem && [api.textOf(problem), currentAt && [' What you see is from ', time(currentAt, 'clock'), '.']]);
@@ -275,14 +286,15 @@ api.tab.onSignedOut = () => {
   route();
 };
 
-document.getElementById('skip').onclick = event => {
+byID('skip').onclick = event => {
   event.preventDefault();
-  document.getElementById('main').focus();
+  byID('main').focus();
 };
 history.scrollRestoration = 'manual';
 addEventListener('hashchange', route);
 addEventListener('pagehide', leavePlace);
 // Safari doesn't focus a button that is tapped, and renew finds the reader's action by the focus.
-addEventListener('click', event => event.target.closest('button')?.focus({ preventScroll: true }), { capture: true });
+addEventListener('click', event => /** @type {Element} */ (event.target).closest('button')?.focus({ preventScroll: true }),
+  { capture: true });
 keepTrue();
 route();

@@ -2,7 +2,10 @@
 
 import { capital, kindText } from './words.js';
 
-// What calls do to a guest, by the end of their path. The first match counts.
+/**
+ * What calls do to a guest, by the end of their path. The first match counts.
+ * @type {[RegExp, string][]}
+ */
 const toGuests = [
   [/^config$|^resize$|^move_(disk|volume)$/, 'changed'],
   [/^status\/start$/, 'started'],

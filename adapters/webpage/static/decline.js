@@ -6,12 +6,19 @@ import { reasonField } from './reason.js';
 import { mayWithdraw } from './stay.js';
 import { noReason } from './words.js';
 
+/** @typedef {{isOpen?: boolean, isEarly?: boolean, reason?: string}} Draft */
+
 // mayDecline reports whether the reader may end a request. `role` is the one that approves it, as the policy has it.
 export const mayDecline = (request, role, session) => mayWithdraw(request, session) ||
   (session.scopes.includes('submit') && Boolean(role?.holders.includes(session.person ?? session.name)));
 
-// decliner makes the buttons with which a view approves or declines. `draw` shows the view. `decline` gets the reason, and returns
-// whether it is on record: otherwise the form stays. The parts of one view share a `draft`, which says whether the form is open.
+/**
+ * decliner makes the buttons with which a view approves or declines. `draw` shows the view. `decline` gets the reason, and returns
+ * whether it is on record: otherwise the form stays. The parts of one view share a `draft`, which says whether the form is open.
+ * @param {() => void} draw
+ * @param {(reason: string) => Promise<boolean | undefined>} decline
+ * @param {Draft} [draft]
+ */
 export function decliner(draw, decline, draft = {}) {
   let arming;
 
@@ -19,7 +26,8 @@ export function decliner(draw, decline, draft = {}) {
     const isTap = now && event.detail > 0; // a key's click has no count
     Object.assign(draft, { isOpen: now, isEarly: isTap });
     draw();
-    document.querySelector(isTap ? '.decline + button' : '.decline')?.focus(); // not the field: a phone's keyboard would cover the button
+    // Not the field: a phone's keyboard would cover the button.
+    /** @type {HTMLElement | null} */ (document.querySelector(isTap ? '.decline + button' : '.decline'))?.focus();
 
     clearTimeout(arming);
     if (isTap) arming = setTimeout(arm, doubleTap);

@@ -4,6 +4,8 @@
 
 import { visible } from './order/text.js';
 
+/** @typedef {Node | string | number | false | null | undefined | unknown[]} Content a child of an element, or a list of children */
+
 const drawn = new Set(['svg', 'use', 'path', 'rect', 'title', 'g', 'text']);
 
 // element makes an element: element('a', {href: '#/ops', class: 'x'}, 'All ', count, ' operations').

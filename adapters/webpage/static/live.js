@@ -65,7 +65,7 @@ export async function follow(look, signal, lost, { gateway = false } = {}) {
         if (failures > 1) lost(problem);
         // Not all at the same moment, after the service has been away.
         const wait = Math.min(soonest * 2 ** (failures - 1), latest) * (0.75 + Math.random() / 2);
-        await pause(Math.max(wait, problem.retryAfter * 1000 || 0), signal);
+        await pause(Math.max(wait, /** @type {import('./api.js').Failure} */ (problem).retryAfter * 1000 || 0), signal);
       }
     }
   }

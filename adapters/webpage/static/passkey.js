@@ -3,6 +3,8 @@
 
 import { base64, bytesOf, fromBase64, join, sha256 } from './order/bytes.js';
 
+/** @typedef {PublicKeyCredential & {response: AuthenticatorAssertionResponse}} Assertion */
+
 const keyType = 'sk-ecdsa-sha2-nistp256@openssh.com';
 const signatureType = 'webauthn-sk-ecdsa-sha2-nistp256@openssh.com';
 
@@ -20,14 +22,15 @@ export function whyNoPasskeys() {
     return `Browsers have no passkeys on a page whose address is a number. ${remedy}`;
   }
   if (!isSecureContext) return 'Browsers have passkeys only on pages with https.';
-  return navigator.credentials?.create && window.PublicKeyCredential ? '' : 'This browser has no passkeys.';
+  return /** @type {Partial<CredentialsContainer> | undefined} */ (navigator.credentials)?.create && window.PublicKeyCredential
+    ? '' : 'This browser has no passkeys.';
 }
 
 // makePasskey makes a passkey for this page's host, and returns the line of its public key and its id
 // at the browser. The browser shows the account's name with every signature, and never the order.
 export async function makePasskey(person) {
   const site = location.hostname, name = `${person}: approves what destroys`;
-  const made = await navigator.credentials.create({
+  const made = /** @type {PublicKeyCredential} */ (await navigator.credentials.create({
     publicKey: {
       challenge: crypto.getRandomValues(new Uint8Array(32)), // unused: the passkey proves itself by signing a test
       rp: { id: site, name: 'writ' },
@@ -36,7 +39,7 @@ export async function makePasskey(person) {
       authenticatorSelection: { residentKey: 'required', userVerification: 'required' },
       attestation: 'none',
     },
-  });
+  }));
   const blob = join(string(keyType), string('nistp256'), string(pointOf(made)), string(site));
   return { key: `${keyType} ${base64(blob)}`, credential: urlBase64(made.rawId) };
 }
@@ -71,9 +74,12 @@ export async function proveWithPasskey(challenge, signal) {
   return { challenge, credential, signature: base64(signature) };
 }
 
-// signWithPasskey signs a message with one of a person's passkeys, and returns the key's fingerprint and
-// the SSHSIG. keys are lines of public keys. credentials are their ids at the browser; without any, the
-// browser offers all passkeys that it has. signal aborts the question.
+/**
+ * signWithPasskey signs a message with one of a person's passkeys, and returns the key's fingerprint and
+ * the SSHSIG. keys are lines of public keys. credentials are their ids at the browser; without any, the
+ * browser offers all passkeys that it has. signal aborts the question.
+ * @param {{keys: string[], credentials?: string[], namespace: string, message: Uint8Array, signal?: AbortSignal}} request
+ */
 export async function signWithPasskey({ keys, credentials = [], namespace, message, signal }) {
   const { signed, signature, data, r, s } = await assertion({ credentials, namespace, message, signal });
   const blob = await madeBy(keys, data, r, s);
@@ -84,14 +90,14 @@ export async function signWithPasskey({ keys, credentials = [], namespace, messa
 async function assertion({ credentials, namespace, message, signal }) {
   const hash = await crypto.subtle.digest('SHA-512', message);
   const signed = join(string(namespace), string(''), string('sha512'));
-  const { response, rawId } = await navigator.credentials.get({
+  const { response, rawId } = /** @type {Assertion} */ (await navigator.credentials.get({
     signal,
     publicKey: {
       challenge: join(bytesOf('SSHSIG'), signed, string(hash)), // itself, not a hash of it
       rpId: location.hostname, userVerification: 'required',
       allowCredentials: credentials.map(id => ({ type: 'public-key', id: fromURLBase64(id) })),
     },
-  });
+  }));
   const authenticator = new Uint8Array(response.authenticatorData); // 32 bytes of hash, flags, counter, extensions
   const client = new Uint8Array(response.clientDataJSON);
   const [r, s] = integers(new Uint8Array(response.signature));

@@ -11,10 +11,18 @@ import {
   targetText,
 } from './words.js';
 
+/** @typedef {import('./element.js').Content} Content */
+
 // section shows a titled list, and nothing if the list is empty.
 export const section = (title, rows, more) => rows.length > 0 && element('section', { key: title },
   element('h2', {}, title), element('ul', { class: 'list' }, rows), more);
 
+/**
+ * @param {{
+ *   key: string, colour: string, sign: string, flag?: string, title: Content, href?: string, about: Content, inside?: Content,
+ *   state?: string, small?: Content,
+ * }} parts
+ */
 const row = ({ key, colour, sign, flag, title, href, about, inside, state, small }) => element('li', { key, class: colour },
   icon(sign, 'mark'),
   element('div', {}, flag && element('b', { class: 'flag' }, flag), element(href ? 'a' : 'b', { class: 'what', href }, title),

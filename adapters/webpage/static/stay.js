@@ -13,7 +13,15 @@ import { resultNote, tellEverywhere } from './result.js';
 import { momentText, time } from './time.js';
 import { guestState, guestWhy, holdText, isOpen, lacksApproval, listText, noReason, quotedReason, runsAt, targetText } from './words.js';
 
-// missingText counts the approvals without which the guest isn't destroyed on its day.
+/**
+ * @typedef {import('./api.js').Failure} Failure
+ * @typedef {import('./keepresult.js').Result} Result
+ */
+
+/**
+ * missingText counts the approvals without which the guest isn't destroyed on its day.
+ * @param {{status?: object, missing?: string, signed: number, needed: number}} request
+ */
 export function missingText({ status, missing, signed, needed }) {
   const n = Math.max(needed - signed, 1); // enough people can have signed with keys that don't suffice
   return lacksApproval({ status, missing }) ? `${n}\u00a0approval${n === 1 ? '' : 's'} missing` : '';
@@ -123,7 +131,8 @@ export function keeper({ session, signal, look }, draw) {
     try {
       const { type, vmid } = g.target.guest;
       return { g, kept: await post(`/v1/bin/${type}/${vmid}/keep`, { reason: noReason, order: g.nonce }) };
-    } catch (problem) {
+    } catch (thrown) {
+      const problem = /** @type {Failure} */ (thrown);
       const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
       const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
       return { g, failure: `${targetText(g)}: ${textOf(problem, g.name)}${again}`, isUndecided: undecided, isGone: problem.status === 412 };
@@ -159,9 +168,10 @@ export function keeper({ session, signal, look }, draw) {
     say(`Keeping ${guests.length === 1 ? targetText(guests[0]) : `${guests.length} guests`}…`);
 
     const post = insisting(say);
+    /** @type {Result[]} */
     const own = await callEach(guests, g => keepOne(g, post));
-    if (burst) own.push(...await keepLater(burst, own, post));
-    for (const { kept } of own.filter(isSafe)) recorded.add(kept.nonce);
+    if (burst) own.push(.../** @type {Result[]} */ (await keepLater(burst, own, post)));
+    for (const { kept } of own.filter(isSafe)) recorded.add(/** @type {{nonce: string}} */ (kept).nonce);
     await callEach(own.filter(r => r.g), addFateOfRow);
 
     await awaitMarks(own.flatMap(r => r.kept ?? []), signal, (done, total) => say(progressText(own, done, total)));
@@ -239,6 +249,7 @@ export function repeatedReason(earlier) {
 export function againOf(request, order) {
   const { class: cls, target, params, set_aside } = order;
   const reason = repeatedReason(order.reason);
+  /** @type {{intent: object, reason: string, in?: string, set_aside?: string}} */
   const body = { intent: { class: cls, target: target.guest ? { guest: target.guest } : target, params }, reason };
   if (!set_aside) body.in = `${Math.ceil((Date.parse(request.not_before) - Date.parse(request.made_at)) / 1000)}s`;
   else if (request.set_aside_at) body.set_aside = set_aside; // the guest may have left meanwhile
@@ -262,7 +273,8 @@ export function requester({ get, post, go, session, signal }, draw) {
       const made = await post('/v1/requests', againOf(stranded, readOrder(fromBase64(stranded.document))));
       go(`#/request/${made.nonce}`);
       return;
-    } catch (problem) {
+    } catch (thrown) {
+      const problem = /** @type {Failure} */ (thrown);
       if (signal.aborted) return;
       said = `${targetText(g)}: ${textOf(problem, g.name)}`;
       if (problem.status === 0 || problem.status >= 500) said += ' Check the open requests before you ask again.';
@@ -312,7 +324,7 @@ const maxObjections = 3;
  * objections says who has declined the same, or kept the guest, and why.
  * @param {{objections?: {outcome: string, by?: string, at: string, reason: string}[], last_no_unknown?: boolean}} request
  */
-export const objections = ({ objections: all = [], last_no_unknown: unknown }) => [
+export const objections = ({ objections: all = [], last_no_unknown: unknown }) => /** @type {{title: string, more: string}[]} */ ([
   ...all.slice(0, maxObjections).map(no => ({
     title: `${no.by ?? 'writ'} ${no.outcome === 'kept' ? 'kept this guest' : 'declined this'} before`,
     more: `That was ${momentText(no.at)}${quotedReason(no.reason, ': ')}.`,
@@ -322,7 +334,7 @@ export const objections = ({ objections: all = [], last_no_unknown: unknown }) =
     more: 'To read all, run writ requests show ID --json.',
   },
   unknown && { title: 'People may have declined this before', more: 'writ can’t read all earlier orders now.' },
-].filter(Boolean);
+].filter(Boolean));
 
 // earlierDecisions lists what an approver must know about a request's guest and requester, as titles with more text.
 export const earlierDecisions = r => [

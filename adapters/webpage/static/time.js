@@ -16,6 +16,7 @@ const exact = format({
 const space = '\u00a0';
 const dated = text => text.replace(' ', space);
 
+/** @type {[number, string][]} */
 const spans = [[day, 'day'], [hour, 'hour'], [minute, 'minute']];
 
 // spanText returns a length of time in its largest unit: '4 minutes'.
@@ -56,7 +57,7 @@ export function byDay(things, at) {
 }
 
 const midnight = at => new Date(at.getFullYear(), at.getMonth(), at.getDate());
-const daysBetween = (from, to) => Math.round((midnight(to) - midnight(from)) / day);
+const daysBetween = (from, to) => Math.round((midnight(to).getTime() - midnight(from).getTime()) / day);
 
 // instantText returns an instant to the second, and names the reader's zone: '22 December 2026, 16:17:13 CET'.
 export const instantText = instant => dated(exact.format(new Date(instant)).replace(' at ', ', ')).replace(/ (?=\S+$)/, space);
@@ -91,9 +92,9 @@ export function time(instant, as = 'relative') {
 export function keepTrue() {
   setInterval(() => {
     if (document.hidden) return;
-    for (const t of document.querySelectorAll('time[data-as]')) {
-      const text = shown[t.dataset.as](new Date(t.dateTime));
-      if (t.textContent !== text) t.firstChild.data = text;
+    for (const t of /** @type {NodeListOf<HTMLTimeElement>} */ (document.querySelectorAll('time[data-as]'))) {
+      const text = shown[/** @type {keyof typeof shown} */ (t.dataset.as)](new Date(t.dateTime));
+      if (t.textContent !== text) /** @type {Text} */ (t.firstChild).data = text;
     }
   }, 5_000);
 }

@@ -115,7 +115,11 @@ export const noReason = 'no reason given';
 export const quotedReason = (reason, prefix = '') =>
   !reason || [noReason, 'it is needed', 'the request was withdrawn'].includes(reason) ? '' : `${prefix}“${reason}”`;
 
-// named keeps a guest's name in a text on one line. Longer names may break.
+/**
+ * named keeps a guest's name in a text on one line. Longer names may break.
+ * @param {string} text
+ * @param {{name?: string}} [guest]
+ */
 export function named(text, { name } = {}) {
   if (!name || name.length > 24 || !text.includes(name)) return text;
   const at = text.indexOf(name);
@@ -138,7 +142,8 @@ const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.r
 export function plain(text) {
   const found = beforeReason.exec(text);
   const end = found ? found.index + found[0].length : text.length;
-  return withReadersTimes(text.slice(0, end).replace(recordedPhrases, phrase => rewordings.get(phrase)) + text.slice(end));
+  return withReadersTimes(text.slice(0, end).replace(recordedPhrases, phrase => /** @type {string} */ (rewordings.get(phrase))) +
+    text.slice(end));
 }
 
 // fullStop makes a sentence of a text of the service.
@@ -182,9 +187,12 @@ export function signersText(people, missing) {
 // underOrderOf names the people whose standing order allowed an operation. They have not approved the operation itself.
 export const underOrderOf = people => people?.length > 0 ? `under ${listText(people)}’s standing order` : 'under a standing order';
 
-// holdText says what stops an order even on its day, and with all approvals. It is empty if nothing does.
+/**
+ * holdText says what stops an order even on its day, and with all approvals. It is empty if nothing does.
+ * @param {{status?: {blocked?: boolean, waits_for?: string, also_waits_for?: string}}} order
+ */
 export const holdText = ({ status: { blocked, waits_for: need, also_waits_for: later } = {} }) =>
-  blocked ? 'Its request can’t run' : holds[need] ?? holds[later] ?? '';
+  blocked ? 'Its request can’t run' : holds[need ?? ''] ?? holds[later ?? ''] ?? '';
 
 const holds = { unfreeze: 'Not during the freeze', resume: 'Not while writ is halted', obstacle: 'Held back' };
 
@@ -210,9 +218,12 @@ export const isSubmitted = request => request.state === 'submitted';
 // guestState returns the state of an order's guest.
 export const guestState = ({ status, wait }) => wait && (status?.phase === 'stranded' ? 'stranded' : status?.guest ?? wait.state);
 
-// fateText says what happens to an approved guest in the recycle bin.
+/**
+ * fateText says what happens to an approved guest in the recycle bin.
+ * @param {{will_run?: boolean, waits_for?: string, blocked?: boolean}} [status]
+ */
 export function fateText({ will_run: willRun, waits_for: need, blocked } = {}) {
   const when = willRun ? 'On its day'
-    : { backup: 'Once its day has come and it has a backup,', obstacle: 'Once nothing holds it back,' }[need];
+    : { backup: 'Once its day has come and it has a backup,', obstacle: 'Once nothing holds it back,' }[need ?? ''];
   return !blocked && when && `${when} it is destroyed for good, unless it is kept. `;
 }

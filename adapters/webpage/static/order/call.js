@@ -18,7 +18,7 @@ const inPath = {
 
 // fitPath returns the values in a path, or undefined if it is another path.
 function fitPath(template, path) {
-  const names = template.split('/'), all = path.split('/'), named = {};
+  const names = template.split('/'), all = path.split('/'), named = /** @type {Record<string, string>} */ ({});
   const parts = [...all.slice(0, names.length - 1), all.slice(names.length - 1).join('/')];
   const fits = all.length >= names.length && names.every((name, i) => {
     if (!name.startsWith('{')) return name === parts[i];
@@ -57,7 +57,7 @@ export function parseCall(params) {
   const call = {
     ...listed,
     at: path,
-    named: fitPath(listed.path, path),
+    named: /** @type {Record<string, string>} */ (fitPath(listed.path, path)),
     form: parseForm('params.form', params.form),
     old: parseForm('params.old', params.old),
   };

@@ -1,6 +1,15 @@
 // What each class of order is. It is made of the program's own description:
 // go test ./cmd/writ/e2e/browser -run EveryClass -update
 
+/**
+ * @typedef {{name: string, required?: boolean, on?: string[], loss?: string}} Param
+ * @typedef {{
+ *   name: string, benign?: boolean, on: string[], params: Param[], expects?: string, run?: boolean, order: string, outcome: string,
+ *   part?: string, headline: string, losses: string[], takes?: boolean, restores?: boolean,
+ * }} Class
+ */
+
+/** @type {Class[]} */
 export const classes = [
   {"name":"guest-destroy","on":["qemu","lxc"],"params":[{"name":"purge","loss":"its places in backup jobs, replication and HA (purge)"},{"name":"force","on":["lxc"],"loss":"its work in progress: a running container is stopped first (force)"},{"name":"destroy_unreferenced_disks","loss":"disks that its configuration does not name, as far as they are listed here (destroy_unreferenced_disks)"}],"order":"Destroy","outcome":"destroyed","headline":"DESTROY {target}","losses":["its configuration and snapshots","{volumes}"],"takes":true},
   {"name":"restore-overwrite","on":["qemu","lxc"],"params":[{"name":"archive","required":true},{"name":"storage","on":["qemu"]},{"name":"storage","required":true,"on":["lxc"]},{"name":"unique"},{"name":"start"},{"name":"allow_identity_mismatch"},{"name":"bwlimit"},{"name":"guest_name"},{"name":"memory"},{"name":"cores"},{"name":"sockets","on":["qemu"]},{"name":"unprivileged","on":["lxc"]}],"expects":"archive","order":"Replace","outcome":"replaced","headline":"RESTORE A BACKUP OVER {target}","losses":["its configuration and snapshots","{volumes}","all of this even if the restore of {archive} fails half-way"],"takes":true,"restores":true},

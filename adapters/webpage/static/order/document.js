@@ -7,6 +7,23 @@ import { checkIntent, params, target } from './intent.js';
 import { Malformed, canonical, read, text, truth, whole } from './strict.js';
 import { isHex, isName, isNonce, isText, isTime } from './text.js';
 
+/**
+ * @typedef {{
+ *   version: number, nonce: string, audience: string, role: string, requested_by: string, not_before: string, expires_at: string,
+ *   reason: string, class: string, target: any, params: any, expect: any,
+ *   set_aside?: string, at_once?: boolean, after?: string, signed_at?: string, standing_order?: string,
+ * }} Signed an order's fields. `order` below has the same, and the rules for target, params and expect
+ */
+
+/**
+ * @typedef {object} ReadOrder an order that was read from its signed bytes
+ * @property {Uint8Array<ArrayBuffer>} payload
+ * @property {string} sha256
+ * @property {string} refused why the page offers no signature, or empty
+ * @property {Signed} [signed] missing if the bytes are malformed
+ * @property {{kind: string, name: string, size?: number, time?: number}[]} [lost] only if the order has the digest of this list
+ */
+
 const frame = {
   version: whole, nonce: text, audience: text, role: text, requested_by: text, not_before: text, expires_at: text, reason: text,
 };
@@ -21,6 +38,10 @@ const resolution = { ...frame, attempt: whole, revision: whole, verdict: text, e
 export const orders = { type: 'application/vnd.writ.op.v1+json', namespace: 'writ-op@v1' };
 export const resolutions = { type: 'application/vnd.writ.resolution.v1+json', namespace: 'writ-resolution@v1' };
 
+/**
+ * @param {Uint8Array} payload
+ * @returns {Signed}
+ */
 export function readOrder(payload) {
   const document = read('order', payload, order);
   checkFrame(document);

@@ -7,6 +7,11 @@ import { capital, listText, named } from '../words.js';
 import { oldValues, parseCall } from './call.js';
 import { expectationWords, orderWords, totalSize } from './words.js';
 
+/**
+ * @typedef {import('../element.js').Content} Content
+ * @typedef {import('./document.js').ReadOrder} ReadOrder
+ */
+
 // orderTitle says in a line what the order does, with the node and the guest's name.
 function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
   const plain = name && /^[\w.-]+$/.test(name);
@@ -16,10 +21,14 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
   return capital(act.toLowerCase()) + rest;
 }
 
-// orderFrame shows an order that was read from the signed bytes: what happens, who asked and why, and what is lost.
-// `decided` leaves only the first of these outside a fold, and `withDetails` folds the identifiers into this frame.
+/**
+ * orderFrame shows an order that was read from the signed bytes: what happens, who asked and why, and what is lost.
+ * `decided` leaves only the first of these outside a fold, and `withDetails` folds the identifiers into this frame.
+ * @param {ReadOrder} order must have `signed`
+ * @param {{label?: string, seals?: Content, decided?: boolean, withDetails?: boolean}} [options]
+ */
 export function orderFrame(order, { label = 'What you sign', seals, decided = false, withDetails = decided } = {}) {
-  const { signed, lost = [] } = order, words = orderWords(signed);
+  const { signed, lost = [] } = /** @type {Required<ReadOrder>} */ (order), words = orderWords(signed);
   const decision = [
     element('p', { class: 'asked', key: 'asked' }, `${signed.requested_by} requested it: `, element('q', {}, signed.reason)),
     losses(signed, words, lost),
@@ -38,6 +47,7 @@ export const detailsFrame = (order, label) => element('article', { class: 'order
 
 export const fold = (...folded) => element('details', { class: 'fold', key: 'details' }, element('summary', {}, 'Show details'), folded);
 
+/** @param {ReadOrder} order */
 const details = ({ signed, lost = [], sha256 }) => [expectations(signed, lost), document(signed, sha256)];
 
 // withoutBin says when an order takes data that no keep brings back, and returns '' for other orders.
@@ -47,7 +57,10 @@ function withoutBin(signed) {
   return Date.parse(signed.not_before) - Date.now() > maxSkew ? 'On its day, no recycle bin.' : 'At once, no recycle bin.';
 }
 
-// hasNoUndo reports whether an order takes data that doesn't wait in the recycle bin first.
+/**
+ * hasNoUndo reports whether an order takes data that doesn't wait in the recycle bin first.
+ * @param {ReadOrder} order
+ */
 export const hasNoUndo = ({ signed }) => Boolean(signed && withoutBin(signed));
 
 // noUndoBand is the first and loudest thing on the page of such an order.
@@ -67,6 +80,7 @@ function losses(signed, words, lost) {
     .flatMap(l => l === 'its configuration and snapshots' && !inBin
       ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration']
       : l).filter(Boolean);
+  /** @type {Content} */
   let heading = words.changes ? 'Could be lost' : 'What this costs';
   if (words.takes) heading = ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']];
   return element('div', { key: 'lost' },

@@ -4,6 +4,8 @@ import { base64 } from './bytes.js';
 import { toSign } from './document.js';
 import { signWithPasskey, whyNoPasskeys } from '../passkey.js';
 
+/** @typedef {{key: string, signature: string, batch?: string}} Signature */
+
 // passkeysOf returns the passkeys with which these people can sign on this page. If there are none,
 // `lacks` says why, and `make` whether a new passkey would help.
 export function passkeysOf(policy, people) {
@@ -29,7 +31,7 @@ export async function sign(kind, payload, passkeys, signal) {
     });
     return { key: made.key, signature: base64(made.signature) };
   } catch (err) {
-    if (err.name === 'NotAllowedError') {
+    if (/** @type {Error} */ (err).name === 'NotAllowedError') {
       throw new Error('Nothing was signed: it was cancelled, took too long, or this device has no passkey of yours.');
     }
     throw err;

@@ -77,7 +77,8 @@ export function isVolume(text) {
 // isTime reports whether a text is a UTC time in whole seconds, in its canonical form.
 export function isTime(text) {
   const at = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(text) ? new Date(text) : NaN;
-  return !Number.isNaN(Number(at)) && at.toISOString() === text.replace('Z', '.000Z') && text > '0001-01-01T00:00:00Z';
+  return !Number.isNaN(Number(at)) && /** @type {Date} */ (at).toISOString() === text.replace('Z', '.000Z') &&
+    text > '0001-01-01T00:00:00Z';
 }
 
 // compare orders texts by their bytes in UTF-8, as the service does.

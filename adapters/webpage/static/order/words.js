@@ -5,8 +5,12 @@ import { changes, oldValues, parseCall, say as sayOfCall } from './call.js';
 import { parameters } from './classes.js';
 import { classOf, paramOf } from './intent.js';
 
-// orderWords describes an order in one line, with what is lost for good and what replaces it. `act`
-// is the beginning of the line. `takes` is whether anything is lost for good.
+/**
+ * orderWords describes an order in one line, with what is lost for good and what replaces it. `act`
+ * is the beginning of the line. `takes` is whether anything is lost for good.
+ * @param {import('./document.js').Signed} order
+ * @returns {{headline: string, act: string, losses: string[], instead: string[], takes: boolean, changes?: string[]}}
+ */
 export function orderWords(order) {
   if (order.class === 'host-call') return callWords(order);
   const about = classOf(order), say = text => text.replace(/\{(\w+)\}/g, (all, name) => named(order, name) ?? all);
@@ -64,13 +68,17 @@ const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest,
   ...(anyGuest ? ["possibly another guest's data: the host's check for that is turned off (allow_identity_mismatch)"] : []),
 ];
 
-const restoreOptions = ({ guest_name: name, memory, cores, sockets, unprivileged, bwlimit }) => [
+/** @param {{guest_name?: string, memory?: number, cores?: number, sockets?: number, unprivileged?: boolean, bwlimit?: number}} options */
+const restoreOptions = ({ guest_name: name, memory, cores, sockets, unprivileged, bwlimit }) => /** @type {string[]} */ ([
   name && `name: ${name}`, memory && `memory: ${memory} MiB`, cores && `cores: ${cores}`, sockets && `sockets: ${sockets}`,
   unprivileged && 'unprivileged', bwlimit === 0 && "no bandwidth limit of its own, but the host's limits still apply",
   bwlimit && `bandwidth limit: ${bwlimit} KiB/s, but the host's limits still apply`,
-].filter(Boolean);
+].filter(Boolean));
 
-// expectationWords lists what binds the order to what the signers saw, as names and values.
+/**
+ * expectationWords lists what binds the order to what the signers saw, as names and values.
+ * @param {{expect: Record<string, any>, params?: {call?: string}}} order
+ */
 export function expectationWords({ expect: x, params }) {
   const subject = (name, v) => v && [[`${name} size`, sizeWords(v.size)], [`${name} time`, v.ctime && momentWords(v.ctime)]];
   return [

@@ -163,7 +163,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
 const storyAddress = (vmid, orderOrTime) => ['#/guest', vmid, orderOrTime].filter(Boolean).join('/');
 
 /** @param {{vmid: number, type?: string}} guest */
-const vmidText = ({ vmid, type }) => `${{ qemu: 'VM', lxc: 'CT' }[type] ?? 'Guest'}\u00a0${vmid}`;
+const vmidText = ({ vmid, type }) => `${{ qemu: 'VM', lxc: 'CT' }[type ?? ''] ?? 'Guest'}\u00a0${vmid}`;
 
 /**
  * vmidOf begins a row's second line with its guest's number. The title of a row without a name already has that.
@@ -277,6 +277,7 @@ const outsideRow = o => ({
 // chart shows how many operations began on each of the last 30 days, from the first day on.
 function chart({ groups, complete }, first) {
   const kinds = { done: 'done', blocked: 'safe', failed: 'harm', unknown: 'look', running: 'yours' };
+  /** @type {Record<string, number>[]} */
   const days = Array.from({ length: 30 }, () => ({}));
   for (const { day: of, outcome, ops } of groups) {
     const at = days[Math.round((Date.parse(of) - first) / day)];

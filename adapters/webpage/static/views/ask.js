@@ -14,6 +14,21 @@ import { reasonField } from '../reason.js';
 import { dayText } from '../time.js';
 import { askerText, guestState, isOpen, listText, obstacleOf, orderText, targetText, unfit } from '../words.js';
 
+/**
+ * @typedef {import('../api.js').Failure} Failure
+ * @typedef {import('../order/classes.js').Class} Class
+ * @typedef {import('../offers.js').Offers} Offers
+ * @typedef {Omit<FormData, 'get'> & {get: (name: string) => string | null}} TextForm the data of a form without files
+ * @typedef {object} Known
+ * @property {string} [subject] the input that the rest is about
+ * @property {{class: string}} [intent] set together with the plan and the open requests
+ * @property {{obstacles: string[], stops: unknown[], wait?: {recycle_bin?: boolean}}} [plan]
+ * @property {object[]} [open]
+ * @property {string} [name]
+ * @property {Record<string, Offers>} [offers]
+ * @property {Promise<void>} [offering]
+ */
+
 // Classes whose description is too short for a list.
 const verbs = {
   'restore-overwrite': 'Replace a guest with a backup', 'snapshot-rollback': 'Roll back to a snapshot', 'backup-delete': 'Delete a backup',
@@ -21,7 +36,7 @@ const verbs = {
 };
 
 function verbOf(name) {
-  const { order, part, on } = classes.find(c => c.name === name);
+  const { order, part, on } = /** @type {Class} */ (classes.find(c => c.name === name));
   return verbs[name] ?? `${order} a ${part ?? (on.includes('qemu') ? 'guest' : on[0])}`;
 }
 
@@ -42,8 +57,10 @@ const rare = ['bwlimit', 'guest_name', 'memory', 'cores', 'sockets'];
 export async function show(place, [type, vmid], context) {
   const { get, post, session, typed } = context;
   const { text, select, tick, offer } = fieldsOf(typed);
+  /** @type {{busy: boolean, said: import('../element.js').Content[], isRefused: boolean}} */
   const state = { busy: false, said: [], isRefused: false };
   let guests = [], unlisted = ''; // why there is no list
+  /** @type {Known} */
   let known = {}; // about one operation on one target: its plan, the target's open requests, and offers for some parameters
   let previewing = new AbortController();
   context.signal.addEventListener('abort', () => previewing.abort());
@@ -75,7 +92,7 @@ export async function show(place, [type, vmid], context) {
   }
 
   function actsOnGuest() {
-    return classes.find(c => c.name === typed.class).on.includes('qemu');
+    return /** @type {Class} */ (classes.find(c => c.name === typed.class)).on.includes('qemu');
   }
 
   // mayBeRunning doesn't rest on an obstacle alone, because the option force removes that.
@@ -173,6 +190,7 @@ export async function show(place, [type, vmid], context) {
     ];
   }
 
+  /** @param {import('../order/classes.js').Param} param */
   function parameter({ name, required }) {
     const label = labels[name] ?? name, offers = known.offers?.[name];
     const hint = [required && 'Required', aboutParameter(typed.class, name), offers?.hint].filter(Boolean).join('. ');
@@ -214,7 +232,7 @@ export async function show(place, [type, vmid], context) {
 
   // addOffers reads the backups and storages from which the reader can choose.
   async function addOffers(to, { class: cls, target: { guest } }) {
-    const { params, restores } = classes.find(c => c.name === cls);
+    const { params, restores } = /** @type {Class} */ (classes.find(c => c.name === cls));
     if (!params.some(p => p.name === 'storage')) return;
 
     const content = !restores ? 'backup' : guest.type === 'lxc' ? 'rootdir' : 'images';
@@ -238,10 +256,12 @@ export async function show(place, [type, vmid], context) {
 
   async function ask(fields) {
     if (state.busy) return;
-    const began = Date.now(), form = new FormData(fields), name = form.get('guest')?.trim(), days = Number(form.get('days'));
+    const began = Date.now(), form = /** @type {TextForm} */ (new FormData(fields));
+    const name = form.get('guest')?.trim(), days = Number(form.get('days'));
     try {
-      const body = { intent: intentOf(form, guests, unlisted), reason: tidyReason(form.get('reason')) };
-      for (const name of ['valid_for', 'role']) if (form.get(name)?.trim()) body[name] = form.get(name).trim();
+      /** @type {{intent: object} & Record<string, unknown>} */
+      const body = { intent: intentOf(form, guests, unlisted), reason: tidyReason(/** @type {string} */ (form.get('reason'))) };
+      for (const name of ['valid_for', 'role']) if (form.get(name)?.trim()) body[name] = /** @type {string} */ (form.get(name)).trim();
       for (const name of ['strict', 'shut_down']) if (form.get(name)) body[name] = true;
       if (isOwnName(name)) body.expect = { name }; // the list of guests may be old
       if (days > 0) body.in = `${days}d`;
@@ -253,7 +273,8 @@ export async function show(place, [type, vmid], context) {
         context.go(`#/request/${nonce}`);
         return;
       }
-    } catch (problem) {
+    } catch (thrown) {
+      const problem = /** @type {Failure} */ (thrown);
       if (context.signal.aborted) return;
       state.said = [inFormWords(problem, fields, name)];
       state.isRefused = !(problem.status === 0 || problem.status >= 500);
@@ -320,11 +341,16 @@ function replacement(earlier) {
   ];
 }
 
-// effects is the preview. Readers who can't see a plan still learn of the open requests.
+/**
+ * effects is the preview. Readers who can't see a plan still learn of the open requests.
+ * @param {Known} known
+ * @param {string | undefined} days
+ * @param {boolean} shutsDown
+ */
 function effects({ intent, plan, open = [], name }, days, shutsDown) {
   if (!plan && open.length === 0) return undefined;
 
-  const earlier = replacedBy(intent, days, plan, open);
+  const earlier = replacedBy(/** @type {{class: string}} */ (intent), days, plan, open);
   const link = r => element('p', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, orderText(r)), `, by ${askerText(r)}`);
   return element('section', { key: 'effects' }, element('h2', {}, 'What this would do'), factList([
     ...plan ? planFacts({ ...plan, name }, days, shutsDown, earlier?.set_aside) : [],

@@ -16,6 +16,8 @@ import { hurryOf, hurryText, isLeaving, isMoving, keeper, missingText, readBin, 
 import { dayText, time } from '../time.js';
 import { askerText, capital, countText, guestState, guestWhy, holdText, kindText, lacksApproval, runsAt, targetText } from '../words.js';
 
+/** @typedef {import('../api.js').Failure} Failure */
+
 const soon = 2 * 86_400_000; // ms
 const guestsPerCall = 25; // as many as GET /v1/backups takes
 
@@ -84,7 +86,8 @@ export async function show(place, _params, context) {
       const made = hurryOf(g, await readHurries(get)) ?? await requestAtOnce(g, draft.reason); // a colleague may have been faster
       context.go(`#/request/${made.nonce}`);
       return;
-    } catch (problem) {
+    } catch (thrown) {
+      const problem = /** @type {Failure} */ (thrown);
       if (context.signal.aborted) return;
       refusal = `${targetText(g)}: ${problem.message.includes('\n') ? problem.message : textOf(problem, g.name)}`;
       if (problem.status === 0 || problem.status >= 500) refusal += ' Check the open requests before you ask again.';
@@ -209,7 +212,7 @@ function dayOf(g) {
     case 'stranded': return [stateText('look', 'No: it is stranded'), why];
     case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];
   }
-  const at = new Date(runsAt(g)), near = at - Date.now() < soon;
+  const at = new Date(runsAt(g)), near = at.getTime() - Date.now() < soon;
   return [
     element('span', {},
       near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at), ', ', time(at)),

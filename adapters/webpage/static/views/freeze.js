@@ -70,7 +70,7 @@ export async function show(place, _params, context) {
       if (g.at_once) return 'at once. The freeze doesn’t stop that';
       if (need === 'approval') return 'once it is approved';
       if (blocked || need === 'resume' || later === 'obstacle') return 'once nothing else holds it back';
-      if (new Date(runsAt(g)) > Date.now()) return time(runsAt(g), 'within');
+      if (new Date(runsAt(g)).getTime() > Date.now()) return time(runsAt(g), 'within');
       return 'overdue, so within a day. If its request expires first, it is stranded';
     };
     const item = g =>

@@ -20,7 +20,8 @@ export async function show(place, [number, id], context) {
   // askHost adds what would be lost with the guest. The page doesn't wait for it.
   async function askHost() {
     if (!guest || !session.scopes.includes('read')) return;
-    plan = await get(`/v1/plan?${new URLSearchParams({ class: 'guest-destroy', type: guest.type, vmid })}`).catch(() => undefined);
+    plan = await get(`/v1/plan?${new URLSearchParams({ class: 'guest-destroy', type: guest.type, vmid: String(vmid) })}`)
+      .catch(() => undefined);
     if (!context.signal.aborted) draw();
   }
 

@@ -28,14 +28,22 @@ import {
 } from '../words.js';
 import { mayHaveRun, mayHaveRunText } from '../restored.js';
 
+/**
+ * @typedef {import('../order/document.js').ReadOrder} ReadOrder
+ * @typedef {import('../order/signing.js').Signature} Signature
+ */
+
 export async function show(place, [nonce], context) {
   const { get, post, session } = context;
   const path = `/v1/requests/${encodeURIComponent(nonce)}`;
   // The order is read once, so it can't change under the reader's finger.
   const order = await readRequest(nonce, await get(path));
-  const shutdown = order.signed?.after && await readShutdown(order.signed.after).catch(lacksShutdown(order));
+  const shutdown = /** @type {{request: any, order: ReadOrder} | undefined} */ (
+    order.signed?.after && await readShutdown(order.signed.after).catch(lacksShutdown(order))); // readOrder rejects an empty `after`
   if (shutdown?.order.refused) order.refused ||= shutdown.order.refused;
+  /** @type {{busy: string, said: string, signature?: Signature, refusal: string}} */
   const state = { busy: '', said: '', signature: undefined, refusal: '' };
+  /** @type {import('../decline.js').Draft} */
   const declining = {}; // the form stays as it is, whatever colleagues do
   const me = session.person ?? session.name;
   const keep = keeper(context, draw), again = requester(context, draw), repeat = repeatNote(context, draw, declining);
@@ -286,7 +294,11 @@ export async function show(place, [nonce], context) {
 
 const lower = text => text[0].toLowerCase() + text.slice(1);
 
-// asSigned replaces what the service says of a request with what its order says, so that headline and button can't differ from it.
+/**
+ * asSigned replaces what the service says of a request with what its order says, so that headline and button can't differ from it.
+ * @param {Record<string, any>} request
+ * @param {ReadOrder} order
+ */
 function asSigned(request, { signed }) {
   if (!signed) return request;
   const { class: cls, target, params, reason, requested_by, expect } = signed;
@@ -297,6 +309,7 @@ function asSigned(request, { signed }) {
 // is the one that the order holds the digest of. `refused` says why no signature is offered.
 export async function readRequest(nonce, request) {
   const payload = fromBase64(request.document);
+  /** @type {ReadOrder} */
   const order = { payload, sha256: hex(await sha256(payload)), refused: '' };
   try {
     order.signed = readOrder(payload);
@@ -308,7 +321,8 @@ export async function readRequest(nonce, request) {
       throw new Error('The service’s list of what would be lost is not the one that the request was made for.');
     }
     order.lost = lost;
-  } catch (err) {
+  } catch (thrown) {
+    const err = /** @type {Error & {field?: string}} */ (thrown);
     order.refused = err.field ? `The request is malformed: ${err.message}.` : err.message;
   }
   return order;

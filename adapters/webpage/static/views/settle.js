@@ -18,12 +18,18 @@ import { reasonField } from '../reason.js';
 import { time, instantText } from '../time.js';
 import { fullStop, listText, named, orderText, plain, questionText, targetText } from '../words.js';
 
+/**
+ * @typedef {import('../api.js').Failure} Failure
+ * @typedef {Awaited<ReturnType<typeof draftOf>>} Draft
+ */
+
 const validFor = 3600; // seconds
 
 export async function show(place, [nonce], context) {
   const { get, post, session } = context;
   const me = session.person ?? session.name;
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
+  /** @type {{busy: string, said: string, draft?: Draft, settled?: {detail: string}, own: boolean, hasSigned: boolean}} */
   const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, hasSigned: false };
   const { typed } = context; // the reader's own input. Nothing else ever writes to it.
   let item, answers, policy, roles, order;
@@ -114,7 +120,7 @@ export async function show(place, [nonce], context) {
 
   // disagreement warns a signer that another answer says something else.
   function disagreement() {
-    const others = answers.filter(a => a.effect !== state.draft.said.effect);
+    const others = answers.filter(a => a.effect !== /** @type {Draft} */ (state.draft).said.effect);
     return others.length > 0 && element('p', { class: 'note look', key: 'disagreement' },
       `People disagree. ${others.map(a => `${listText(a.signed_by)} signed “${claims[a.effect].short}”.`).join(' ')}`);
   }
@@ -319,7 +325,7 @@ export async function show(place, [nonce], context) {
 
   // vouch signs, and has the service keep the signature for the next person. The last one settles it.
   async function vouch(keys) {
-    const { draft } = state;
+    const { draft } = /** @type {{draft: Draft}} */ (state);
     await act('Waiting for your passkey…', async () => {
       const { key, signature } = await sign(resolutions, fromBase64(draft.envelope.payload), keys, context.signal);
       const envelope = { ...draft.envelope, signatures: [...draft.envelope.signatures, { keyid: key, sig: signature }] };
@@ -337,12 +343,13 @@ export async function show(place, [nonce], context) {
 
   async function handIn() {
     await act('Settling it…', async () => {
-      const body = { envelope: base64(bytesOf(canonical(state.draft.envelope))) };
+      const body = { envelope: base64(bytesOf(canonical(/** @type {Draft} */ (state.draft).envelope))) };
       for (let tries = 0; ; tries++) {
         try {
           state.settled = await post(`/v1/recovery/${nonce}/resolve`, body);
           return;
-        } catch (problem) {
+        } catch (thrown) {
+          const problem = /** @type {Failure} */ (thrown);
           // Recovery is working on the operation right now.
           if (problem.reason !== 'held' || tries === 20) throw problem;
           await pause((problem.retryAfter || 1) * 1000, context.signal);
@@ -357,7 +364,8 @@ export async function show(place, [nonce], context) {
     draw();
     try {
       await change();
-    } catch (problem) {
+    } catch (thrown) {
+      const problem = /** @type {Failure} */ (thrown);
       if (context.signal.aborted) return;
       const lost = problem.status === 0 || problem.status >= 500;
       state.said = textOf(problem) + (lost ? ' Try again: it can’t be settled twice.' : '');

@@ -57,7 +57,7 @@ export async function show(place, [secret, next], context) {
 export const wanted = {
   keep: address => localStorage.setItem('writ-wanted', JSON.stringify({ address, at: Date.now() })),
   take: () => {
-    const { address, at } = JSON.parse(localStorage.getItem('writ-wanted')) ?? {};
+    const { address, at } = JSON.parse(localStorage.getItem('writ-wanted') ?? 'null') ?? {};
     localStorage.removeItem('writ-wanted');
     return Date.now() - at < 15 * 60_000 ? address : '#/';
   },
@@ -94,7 +94,7 @@ function signInText(context, problem, other) {
       const { challenge } = await context.get('/v1/session/challenge');
       await context.post('/v1/session/passkey', await proveWithPasskey(challenge, context.signal));
     } catch (err) {
-      renew(said, err.name === 'NotAllowedError'
+      renew(said, /** @type {Error} */ (err).name === 'NotAllowedError'
         ? 'You aren’t signed in: it was cancelled, took too long, or this device has no passkey for this page.'
         : textOf(err));
       button.disabled = false;

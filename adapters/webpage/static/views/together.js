@@ -22,6 +22,11 @@ import {
 } from '../words.js';
 import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
 
+/**
+ * @typedef {import('../api.js').Failure} Failure
+ * @typedef {{request: {class: string, target: object, name: string | undefined}, warning: {title: string, lacks?: string}}} Warned
+ */
+
 export async function show(place, [list], context) {
   const { get, post, session } = context;
   const me = session.person ?? session.name;
@@ -32,6 +37,7 @@ export async function show(place, [list], context) {
   const policy = await get('/v1/policy').catch(problem => {
     if (problem.status !== 403) throw problem; // callers that only request need no policy
   });
+  /** @type {{busy: string, said: string, signature?: import('../order/signing.js').Signature}} */
   const state = { busy: '', said: '', signature: undefined };
   const answers = decliner(draw, declineAll);
   let freeze;
@@ -110,7 +116,8 @@ export async function show(place, [list], context) {
     const title = open.length === 0 ? 'Nothing is left to approve here'
       : open.length === 1 ? 'Approve this request?'
       : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
-    const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
+    const warned = /** @type {Warned[]} */ (
+      open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning));
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
     const first = open.flatMap(({ request }) =>
@@ -218,7 +225,8 @@ export async function show(place, [list], context) {
       }
       state.said = 'Your approval is on record.';
       state.signature = undefined;
-    } catch (problem) {
+    } catch (thrown) {
+      const problem = /** @type {Failure} */ (thrown);
       if (context.signal.aborted) return;
       const rejected = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
       if (rejected) state.signature = undefined;
@@ -235,4 +243,5 @@ export async function show(place, [list], context) {
   }
 }
 
+/** @param {Warned} warned */
 const warnedTarget = ({ request, warning: { lacks } }) => targetText(request) + (lacks ? ` (without ${lacks})` : '');

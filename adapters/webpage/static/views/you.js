@@ -9,6 +9,8 @@ import { makePasskey, testPasskey, whyNoPasskeys } from '../passkey.js';
 import { time } from '../time.js';
 import { listText } from '../words.js';
 
+/** @typedef {{person: string, key: string, credential: string, origin: string, signature: string, number: string}} NewPasskey */
+
 const can = {
   read: 'See everything',
   request: 'Request operations',
@@ -22,6 +24,7 @@ export async function show(place, [from], context) {
   const awaited = from === 'terminal'; // writ setup or writ invite waits for the number
   const { session } = context;
   const local = session.by === 'local'; // callers aren't told apart
+  /** @type {{person: string, busy: boolean, said: string, made?: NewPasskey}} */
   const state = { person: local ? '' : session.person ?? session.name, busy: false, said: '', made: undefined };
   const before = remembered.get();
   if (before && (local || before.person === state.person)) Object.assign(state, { made: before, person: before.person });
@@ -39,7 +42,7 @@ export async function show(place, [from], context) {
 
   // followUp notices that the new passkey is in the policy, or that the service has forgotten its number.
   async function followUp() {
-    const { key, person, number } = state.made, [type, blob] = key.split(' ');
+    const { key, person, number } = /** @type {NewPasskey} */ (state.made), [type, blob] = key.split(' ');
     if (policy?.keys.some(k => k.key === `${type} ${blob}` && k.counts)) {
       remembered.forget();
       Object.assign(state, { made: undefined, said: 'Your new passkey is confirmed, and can sign now.' });
@@ -47,7 +50,7 @@ export async function show(place, [from], context) {
     }
     await context.get(`/v1/passkeys/${encodeURIComponent(person)}/${number}`).catch(async problem => {
       if (problem.status !== 404) throw problem;
-      await register(state.made);
+      await register(/** @type {NewPasskey} */ (state.made));
     });
   }
 
@@ -109,7 +112,7 @@ export async function show(place, [from], context) {
   }
 
   function made(hasKeys, hasRole) {
-    const { person, key, credential, origin, number } = state.made;
+    const { person, key, credential, origin, number } = /** @type {NewPasskey} */ (state.made);
     if (awaited) {
       return element('section', { class: 'tell', key: 'made' },
         element('h2', {}, 'Type this number into the terminal that showed the link'),
@@ -143,7 +146,8 @@ export async function show(place, [from], context) {
       context.restart(awaited ? '#/you/terminal' : '#/you'); // which now looks often whether it is confirmed
       return;
     } catch (err) {
-      state.said = err.name === 'NotAllowedError' ? 'No passkey was made: it was cancelled, or took too long.' : textOf(err);
+      state.said = /** @type {Error} */ (err).name === 'NotAllowedError'
+        ? 'No passkey was made: it was cancelled, or took too long.' : textOf(err);
     }
     state.busy = false;
     if (!context.signal.aborted) draw();
@@ -171,7 +175,7 @@ function keyRow(k) {
 
 // remembered is the new passkey of this browser.
 const remembered = {
-  get: () => JSON.parse(localStorage.getItem('writ-passkey')) ?? undefined,
+  get: () => JSON.parse(localStorage.getItem('writ-passkey') ?? 'null') ?? undefined,
   keep: made => localStorage.setItem('writ-passkey', JSON.stringify(made)),
   forget: () => localStorage.removeItem('writ-passkey'),
 };

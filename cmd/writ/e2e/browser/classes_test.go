@@ -37,6 +37,18 @@ type pageParam struct {
 	Loss     string   `json:"loss,omitempty"`
 }
 
+// pageClassTypes describes pageParam and pageClass for tsc.
+const pageClassTypes = `/**
+ * @typedef {{name: string, required?: boolean, on?: string[], loss?: string}} Param
+ * @typedef {{
+ *   name: string, benign?: boolean, on: string[], params: Param[], expects?: string, run?: boolean, order: string, outcome: string,
+ *   part?: string, headline: string, losses: string[], takes?: boolean, restores?: boolean,
+ * }} Class
+ */
+
+/** @type {Class[]} */
+`
+
 // The page writes an order's words itself, so it has its own file of the classes. -update
 // regenerates it.
 func TestEveryClassIsOnThePage(t *testing.T) {
@@ -59,7 +71,8 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 		return all
 	}
 	var file bytes.Buffer
-	file.WriteString("// What each class of order is. It is made of the program's own description:\n// go test ./cmd/writ/e2e/browser -run EveryClass -update\n\nexport const classes = [\n")
+	file.WriteString("// What each class of order is. It is made of the program's own description:\n// go test ./cmd/writ/e2e/browser -run EveryClass -update\n\n")
+	file.WriteString(pageClassTypes + "export const classes = [\n")
 	for _, d := range class.All() {
 		subject, known := subjects[d.Expects]
 		if !known {
