@@ -147,10 +147,11 @@ async function describeDestroy({ type, data, streamId, revision }) {
   }
   if (type !== "OpSucceeded" || data.class !== "guest-destroy") return;
   // The attempt's start may be older than the checkpoint, so read it from the op's stream.
-  for await (const { event: start } of client.readStream(streamId, { direction: BACKWARDS, fromRevision: revision })) {
+  const events = client.readStream(streamId, { direction: BACKWARDS, fromRevision: revision });
+  for await (const { event: start } of /** @type {AsyncIterable<{event: {type: string, data: any}}>} */ (events)) {
     if (start.type !== "OpStarted") continue;
     const { envelope, facts, signers, standing } = start.data;
-    const decode = text => JSON.parse(Buffer.from(text, "base64"));
+    const decode = text => JSON.parse(Buffer.from(text, "base64").toString());
     const approval = `${standing ? "under a standing order of" : "approved by"} ${signers.map(s => s.person).join(", ")}`;
     return `${facts.name || "a guest"} (${vmid}) was destroyed at the request of ${decode(decode(envelope).payload).requested_by}, ${approval}`;
   }
@@ -196,7 +197,7 @@ for (let pause = minPause; !stop.signal.aborted; pause = Math.min(2 * pause, max
     if (stop.signal.aborted) break;
     await subscribe(client, from, () => (pause = minPause));
   } catch (err) {
-    dropped = err;
+    dropped = /** @type {Error} */ (err);
   }
   if (stop.signal.aborted) break;
   // A wrong user or password, or no right to read: trying again is of no use until
