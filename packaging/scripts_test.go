@@ -20,7 +20,7 @@ func checkScripts(t *testing.T, files map[string]string) (string, error) {
 		t.Fatal(err)
 	}
 	sh(t, "sh", "-ec", `cd "$0"; git init -q; echo .ci >.gitignore; mkdir -p .ci "$1/tools"
-		cp -R "$1/run" "$1/scripts" .ci; ln -s "$1/tools" .ci; : >.ci/scripts/exempt.txt`, dir, ci)
+		cp -R "$1/run" "$1/scripts" .ci; ln -s "$1/tools" .ci; : >.ci/scripts/unannotated.txt`, dir, ci)
 	for name, text := range files {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
@@ -32,9 +32,10 @@ func checkScripts(t *testing.T, files map[string]string) (string, error) {
 }
 
 const (
-	pageDir  = "adapters/webpage/static/"
-	unquoted = "#!/bin/sh\nrm $1\n"
-	untyped  = "export const twice = n => 2 * n;\n"
+	pageDir         = "adapters/webpage/static/"
+	unannotatedList = ".ci/scripts/unannotated.txt"
+	unquoted        = "#!/bin/sh\nrm $1\n"
+	untyped         = "export const twice = n => 2 * n;\n"
 )
 
 func TestStepScriptsRejectsBadNewFiles(t *testing.T) {
@@ -46,7 +47,7 @@ func TestStepScriptsRejectsBadNewFiles(t *testing.T) {
 		{pageDir + "unused.js", "const unused = 1;\n", "no-unused-vars"},
 		{pageDir + "untyped.js", untyped, "TS7006"},
 		{"new.mjs", "process.chdir(1);\n", "TS2345"},
-		{".ci/scripts/exempt.txt", "old.js\n", "old.js is gone"},
+		{unannotatedList, "old.js\n", "old.js is gone"},
 	} {
 		if out, err := checkScripts(t, map[string]string{c.file: c.text}); err == nil || !strings.Contains(out, c.finding) {
 			t.Errorf("%s: got %v, want a failure with %s:\n%s", c.file, err, c.finding, out)
@@ -54,18 +55,25 @@ func TestStepScriptsRejectsBadNewFiles(t *testing.T) {
 	}
 }
 
-func TestStepScriptsAcceptsGoodAndExemptFiles(t *testing.T) {
+func TestStepScriptsRejectsBadOlderFiles(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	out, err := checkScripts(t, map[string]string{unannotatedList: pageDir + "old.js\n", pageDir + "old.js": untyped + "missing();\n"})
+	if err == nil || !strings.Contains(out, "no-undef") || !strings.Contains(out, "TS2304") || strings.Contains(out, "TS7006") {
+		t.Errorf("got %v, want a failure with no-undef and TS2304, and without TS7006:\n%s", err, out)
+	}
+}
+
+func TestStepScriptsAcceptsGoodAndUnannotatedFiles(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	out, err := checkScripts(t, map[string]string{
-		".ci/scripts/exempt.txt": "old.sh\n" + pageDir + "old.js\n",
-		"old.sh":                 unquoted,
-		pageDir + "old.js":       untyped + "missing();\n",
-		pageDir + "new.js":       "import { twice } from './old.js';\ndocument.title = String(twice(1));\n",
-		"new.test.js":            untyped,
-		"new":                    "#!/usr/bin/env bash\nrm \"$1\"\n",
+		unannotatedList:    pageDir + "old.js\n",
+		pageDir + "old.js": untyped,
+		pageDir + "new.js": "import { twice } from './old.js';\ndocument.title = String(twice(1));\n",
+		"new.test.js":      untyped,
+		"new":              "#!/usr/bin/env bash\nrm \"$1\"\n",
 	})
-	if err != nil || !strings.Contains(out, "1 shell, 2 JavaScript") {
-		t.Errorf("got %v, want three files that pass:\n%s", err, out)
+	if err != nil || !strings.Contains(out, "1 shell, 3 JavaScript") {
+		t.Errorf("got %v, want four files that pass:\n%s", err, out)
 	}
 }
 
