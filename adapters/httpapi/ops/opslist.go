@@ -60,7 +60,7 @@ type Filter struct {
 	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
 
 	EverFailed bool `query:"ever_failed" doc:"Only operations with a failed attempt, even if a later one succeeded."`
-	KeepsOnce  bool `query:"keeps_once" doc:"Omit a guest-keep that succeeded if the list also has the request that the keep withdrew, or would have it without the filter outcome. Also omit a successful backup-pin or backup-unpin, unless you ask for its class or id."`
+	KeepsOnce  bool `query:"keeps_once" doc:"Omit a successful guest-keep if its withdrawn request is listed too, or is only hidden by the filter outcome. Also omit a successful backup-pin or backup-unpin, unless you ask for its class or id."`
 
 	guests     toldStories // of the filter by name
 	unfollowed error       // why that filter doesn't follow renames

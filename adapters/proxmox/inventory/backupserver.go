@@ -145,8 +145,9 @@ func (cl *Cluster) inLane(ctx context.Context, q backupRead, read func(context.C
 	return l.do(ctx, q.need, laneRead{storage: s, path: path, send: read})
 }
 
-// ReadInLane lets a read of a storage that uses a caller's credential share the limit for backup servers. Read must end by itself,
-// and return the host's status, or 0 without an answer. After an error, read may still be running.
+// ReadInLane queues read behind writ's own reads if the storage is a backup server. It is for reads with a caller's credential.
+//
+// read needs its own timeout. It returns the host's status, or 0 without an answer. After an error, read may still be running.
 func (cl *Cluster) ReadInLane(ctx context.Context, node, storage string, read func(context.Context) (status int)) error {
 	s, l, err := cl.lanesTo(ctx, node, storage)
 	if err != nil {

@@ -153,7 +153,7 @@ type Service interface {
 	Witness(ctx context.Context, stream string, revision uint64) error
 }
 
-// Options are the keeper's share of request.Options, which describes them.
+// Options are copied from request.Options, which describes them.
 type Options struct {
 	Bin      bool
 	Go       func(func())

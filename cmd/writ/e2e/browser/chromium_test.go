@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// chromiumProgram is Chromium without its windows and services, which would take a third of the tests' processor time.
+// chromiumProgram is Chromium without its windows and services, which the tests don't need.
 // Debian's package has the same name.
 const chromiumProgram = "chromium-headless-shell"
 
