@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // A PolicyHistory follows all policies on record. Its methods may be called concurrently.
@@ -103,4 +104,20 @@ func (b *PolicyBook) Adopt(ctx context.Context, check func(gate.PolicyDocument) 
 
 	b.current.Store(p)
 	return p, nil
+}
+
+// LoadPolicy reads a policy that is or was in force.
+func LoadPolicy(ctx context.Context, store eventstore.Reader, serial uint64) (gate.Loaded, error) {
+	var loaded gate.Loaded
+	err := fmt.Errorf("stream %s is too short", gate.PolicyStream)
+	for e, readErr := range store.ReadStream(ctx, gate.PolicyStream, eventstore.Revision(serial-1)) {
+		if err = readErr; err == nil {
+			err = op.Unmarshal(e.Data, &loaded)
+		}
+		break
+	}
+	if err != nil {
+		return loaded, refusal.Unavailable("policy %d can't be read: %v", serial, err)
+	}
+	return loaded, nil
 }

@@ -3,8 +3,6 @@ package request
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -12,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/internal/diskspace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request/internal/batch"
@@ -88,13 +85,8 @@ const (
 func NewDesk(
 	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
 	views Views, orders StandingOrders, service Service, opts Options,
-) (*Desk, error) {
+) *Desk {
 	cfg := config{opts, who, store, clock, policies, ops, cluster, views, orders, service}
-	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {
-		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",
-			cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
-	}
-
 	cfg.PerCaller = cmp.Or(cfg.PerCaller, 100)
 	cfg.InAll = cmp.Or(cfg.InAll, 10_000)
 	cfg.WaitingPerCaller = cmp.Or(cfg.WaitingPerCaller, 1000)
@@ -110,7 +102,7 @@ func NewDesk(
 	d.restore.lock = make(chan struct{}, 1)
 	d.keeper = keeper.New(who, store, clock, policies, ops, cluster, views, orders, service, keepersDesk{d},
 		keeper.Options{Bin: opts.Bin, Go: opts.Go, MaxPause: opts.MaxPause})
-	return d, nil
+	return d
 }
 
 // A slotShare identifies a caller's share of some slots.
@@ -145,20 +137,7 @@ func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
 }
 
 // leaderEpoch returns the epoch in which this instance leads, or an error if it doesn't.
-func (d *Desk) leaderEpoch() (uint64, error) {
-	s := d.cfg.Engine.Leadership()
-	if !s.Leads && s.IsHalted() && s.Leader == "" {
-		return 0, &UnavailableError{Why: fmt.Sprintf("this instance has halted, and is not the leader: %v; nothing was done", s.Suspended), Halted: true}
-	}
-	if !s.Leads && errors.Is(s.ReadError, eventstore.ErrLoginRejected) {
-		return 0, unavailable("%v, so this instance can't lead: see writ status; nothing was done", eventstore.ErrLoginRejected)
-	}
-	if !s.Leads {
-		// This isn't Lasting: the leader may have died, and a standby can't tell that before it takes over.
-		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.DescribeLeader())
-	}
-	return s.Epoch, nil
-}
+func (d *Desk) leaderEpoch() (uint64, error) { return d.cfg.Engine.Leadership().LeaderEpoch() }
 
 // acceptingEpoch is leaderEpoch for calls that can start an op. They also need launching not to be stopped, and room in the ledger.
 func (d *Desk) acceptingEpoch() (uint64, error) { return d.acceptingEpochFor("") }
@@ -168,18 +147,7 @@ const leastDemanding = op.BackupDelete
 
 // acceptingEpochFor is acceptingEpoch for an op of a known class, which may need less room.
 func (d *Desk) acceptingEpochFor(class op.Class) (uint64, error) {
-	epoch, err := d.leaderEpoch()
-	if err != nil {
-		return 0, err
-	}
-	if s := d.cfg.Engine.Leadership(); s.Suspended != nil {
-		why := fmt.Sprintf("launching is stopped, and so are requests: %v; nothing was done", s.Suspended)
-		return 0, &UnavailableError{Why: why, Halted: s.IsHalted()}
-	}
-	if err := diskspace.ForClass(class, d.cfg.Service.CheckSpace()); err != nil {
-		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
-	}
-	return epoch, nil
+	return d.cfg.Engine.Leadership().AcceptingEpoch(class, d.cfg.Service.CheckSpace)
 }
 
 // load reads a request that must exist.

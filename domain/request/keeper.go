@@ -68,10 +68,6 @@ func (k keepersDesk) Halted() error {
 	return err
 }
 
-func (k keepersDesk) PastPolicy(ctx context.Context, serial uint64) (gate.Loaded, error) {
-	return k.desk.loadPolicy(ctx, serial)
-}
-
 func (keepersDesk) Batch(ctx context.Context, since time.Time) context.Context {
 	return batch.Since(ctx, since)
 }

@@ -2,34 +2,16 @@ package request
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 )
 
 // A new policy can make the approvals of a request enough, or too few. The request's stream has no event for that, so these
 // functions count the approvals again by the policies on record.
-
-// loadPolicy reads a policy that is or was in force.
-func (d *Desk) loadPolicy(ctx context.Context, serial uint64) (gate.Loaded, error) {
-	var loaded gate.Loaded
-	err := fmt.Errorf("stream %s is too short", gate.PolicyStream)
-	for e, readErr := range d.cfg.Store.ReadStream(ctx, gate.PolicyStream, eventstore.Revision(serial-1)) {
-		if err = readErr; err == nil {
-			err = op.Unmarshal(e.Data, &loaded)
-		}
-		break
-	}
-	if err != nil {
-		return loaded, unavailable("policy %d can't be read: %v", serial, err)
-	}
-	return loaded, nil
-}
 
 // enoughUnder reports whether a request's approvals are enough by a recorded policy. It returns an error if this version rejects
 // that policy.
@@ -59,7 +41,7 @@ func (d *Desk) approvedSince(ctx context.Context, h History, g bin.Guest, p *gat
 	}
 
 	for serial, until := p.Serial(), now; serial > 0 && isLate(until); serial-- {
-		loaded, err := d.loadPolicy(ctx, serial)
+		loaded, err := engine.LoadPolicy(ctx, d.cfg.Store, serial)
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -104,7 +86,7 @@ func (d *Desk) mayHaveBeenSubmitted(ctx context.Context, h History) (bool, error
 	}
 
 	for serial := p.Serial(); serial >= max(1, min(p.Serial(), h.Approvals[0].PolicySerial)); serial-- {
-		loaded, err := d.loadPolicy(ctx, serial)
+		loaded, err := engine.LoadPolicy(ctx, d.cfg.Store, serial)
 		if err != nil {
 			return false, err
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -54,7 +55,7 @@ func (d *Desk) refuseRenamedRequester(ctx context.Context, h History, p *gate.Po
 
 	keys := make(map[string]bool) // that the requester has had
 	for serial := max(1, h.Made.PolicySerial); serial <= p.Serial(); serial++ {
-		loaded, err := d.loadPolicy(ctx, serial)
+		loaded, err := engine.LoadPolicy(ctx, d.cfg.Store, serial)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
 )
@@ -22,19 +23,18 @@ type lateClock struct {
 
 func (c lateClock) Now() time.Time { return c.Clock.Now().Add(-c.by) }
 
+func (s *site) deskWith(clock journal.Clock, book *standing.Book) *standing.Desk {
+	who := journal.Identity{Site: standingtest.Site(), Instance: "node-a"}
+	return standing.NewDesk(who, s.Store, clock, s.Policies, s.Engine, s.Host, book, requesttest.HealthyService{})
+}
+
 // Limits still hold after the clock was set back, and people can stop programs.
 func TestClockSetBack(t *testing.T) {
 	in(t, func(s *site) {
 		pass(time.Hour)
 		s.want(s.guest(105), job.Succeeded, "")
-		late, err := standing.NewDesk(standing.Config{
-			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store,
-			Book: standing.NewBook(s.Store, lateClock{by: 30 * time.Minute}), Policies: s.Policies,
-			Engine: s.Engine, Host: s.Host, Clock: lateClock{by: 30 * time.Minute}, CheckSpace: func() error { return nil },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		clock := lateClock{by: 30 * time.Minute}
+		late := s.deskWith(clock, standing.NewBook(s.Store, clock))
 		if _, err := late.Order(context.Background(), s.guest(106)); !errors.Is(err, standing.ErrNotCovered) {
 			t.Errorf("got %v, want that people are asked", err)
 		}
@@ -59,13 +59,7 @@ func TestOrderCountsAgainAfterAWrongClockIsCorrected(t *testing.T) {
 			t.Fatal(err)
 		}
 		clock.by = 0
-		desk, err := standing.NewDesk(standing.Config{
-			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store, Book: book, Policies: s.Policies,
-			Engine: s.Engine, Host: s.Host, Clock: clock, CheckSpace: func() error { return nil },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		desk := s.deskWith(clock, book)
 		if _, err := desk.Order(context.Background(), s.guest(105)); err != nil {
 			t.Errorf("got %v, want the op covered", err)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/internal/diskspace"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
@@ -36,39 +35,40 @@ type Host interface {
 	Recreated(ctx context.Context, volume op.Target, since time.Time) (string, error)
 }
 
-// Config is what a desk needs. All of it is required.
-type Config struct {
+// A Service is the process in which a desk runs.
+type Service interface {
+	// CheckSpace returns why nothing more should be recorded, or nil.
+	CheckSpace() error
+	// Unreachable returns why no call at the gateway belongs to a client. It only informs people.
+	Unreachable(client string) op.Obstacle
+}
+
+// A config holds the arguments of NewDesk.
+type config struct {
 	Identity journal.Identity
 	Store    eventstore.Store
-	Book     *Book // also used by the engine
+	Clock    journal.Clock
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
-	Clock    journal.Clock
-	// CheckSpace returns why nothing more should be recorded, or nil.
-	CheckSpace func() error
-	// Unreachable returns why no call at the gateway belongs to a client; optional. It only informs people.
-	Unreachable func(client string) op.Obstacle
+	Book     *Book // also used by the engine
+	Service  Service
 }
 
 // A Desk manages standing orders, and submits what clients order under them. Its methods may be
 // called concurrently.
 type Desk struct {
-	cfg Config
+	cfg config
 	// renewing holds one element while an order with undo is added or used. So no use slips in under a replaced order.
 	renewing chan struct{}
 }
 
-// NewDesk returns a desk.
-func NewDesk(cfg Config) (*Desk, error) {
-	required := []bool{
-		cfg.Store != nil, cfg.Book != nil, cfg.Policies != nil, cfg.Engine != nil,
-		cfg.Host != nil, cfg.Clock != nil, cfg.CheckSpace != nil,
-	}
-	if slices.Contains(required, false) {
-		return nil, errors.New("standing: store, book, policies, engine, host, clock and room are required")
-	}
-	return &Desk{cfg: cfg, renewing: make(chan struct{}, 1)}, nil
+// NewDesk returns a desk. Its parts are arguments, so that a missing one doesn't compile.
+func NewDesk(
+	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
+	book *Book, service Service,
+) *Desk {
+	return &Desk{cfg: config{who, store, clock, policies, ops, cluster, book, service}, renewing: make(chan struct{}, 1)}
 }
 
 func unavailable(format string, args ...any) *UnavailableError {
@@ -80,17 +80,7 @@ func (d *Desk) checkAccepting() (uint64, error) { return d.checkAcceptingFor("")
 
 // checkAcceptingFor is checkAccepting for an op of a known class, which may need less room in the ledger.
 func (d *Desk) checkAcceptingFor(class op.Class) (uint64, error) {
-	s := d.cfg.Engine.Leadership()
-	switch {
-	case !s.Leads:
-		return 0, unavailable("this instance is not the leader (%s), so it doesn't accept this; nothing was done", s.DescribeLeader())
-	case s.Suspended != nil:
-		return 0, &UnavailableError{Why: fmt.Sprintf("launching is stopped: %v; nothing was done", s.Suspended), Halted: s.IsHalted()}
-	}
-	if err := diskspace.ForClass(class, d.cfg.CheckSpace()); err != nil {
-		return 0, unavailable("the ledger is short of room: %v; nothing was done", err)
-	}
-	return s.Epoch, nil
+	return d.cfg.Engine.Leadership().AcceptingEpoch(class, d.cfg.Service.CheckSpace)
 }
 
 // header returns the header of the next event in a stream. The parameter newest is the time of the previous event.

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
@@ -167,10 +168,7 @@ func install(t *testing.T, d draft) *installation {
 	}
 	in := &installation{seed: d.seed, policy: sure(gate.Compile(lax, 1)), own: map[int]*standing.OwnGuest{}, passed: map[string][]terms{}}
 	ctx, store, who := t.Context(), storetest.NewMemory(standingtest.Ledger), journal.Identity{Site: standingtest.Site(), Instance: "a"}
-	in.desk = sure(standing.NewDesk(standing.Config{
-		Identity: who, Store: store, Book: standing.NewBook(store, in), Policies: in, Engine: in, Host: in, Clock: in,
-		CheckSpace: func() error { return nil },
-	}))
+	in.desk = standing.NewDesk(who, store, in, in, in, in, standing.NewBook(store, in), requesttest.HealthyService{})
 	for i := range 4 {
 		if in.now = today.AddDate(0, 0, i-6); pick(d, fmt.Sprint("order", i), true, true, false) {
 			order := d.order(i)

@@ -176,8 +176,8 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 		}
 	}
 
-	if d.cfg.Unreachable != nil && s.State != StateVoid && s.State != StateExpired {
-		s.Unreachable = d.cfg.Unreachable(doc.Client)
+	if s.State != StateVoid && s.State != StateExpired {
+		s.Unreachable = d.cfg.Service.Unreachable(doc.Client)
 	}
 	if unknown == nil && s.State != StateVoid && s.State != StateExpired {
 		s.Lapse = p.LapseOf(now, d.cfg.Identity.Site, h.Order)

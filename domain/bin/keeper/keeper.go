@@ -91,8 +91,6 @@ type Desk interface {
 	Recheck(n op.Nonce)
 	// Halted returns why no op may start, or nil.
 	Halted() error
-	// PastPolicy reads a policy that is or was in force.
-	PastPolicy(ctx context.Context, serial uint64) (gate.Loaded, error)
 	// Batch returns a context under which a request's surveys share the reads of other guests since a time.
 	Batch(ctx context.Context, since time.Time) context.Context
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/refusal"
 )
@@ -92,7 +93,7 @@ func (a *advance) gatherPastUndo(ctx context.Context) error {
 	}
 
 	for serial := a.request.PolicySerial() + 1; serial < a.policy.Serial(); serial++ {
-		loaded, err := a.cfg.Desk.PastPolicy(ctx, serial)
+		loaded, err := engine.LoadPolicy(ctx, a.cfg.Store, serial)
 		if err != nil {
 			return err
 		}
@@ -130,7 +131,7 @@ func (a *advance) relaxedAt(ctx context.Context) (time.Time, error) {
 	}
 	var ended time.Time
 	for serial := a.policy.Serial(); serial > 0 && (ended.IsZero() || ended.After(g.Day)); serial-- {
-		loaded, err := a.cfg.Desk.PastPolicy(ctx, serial)
+		loaded, err := engine.LoadPolicy(ctx, a.cfg.Store, serial)
 		if err != nil {
 			return time.Time{}, err
 		}

@@ -57,12 +57,8 @@ func (s *service) start() {
 
 	who := journal.Identity{Site: standingtest.Site(), Instance: "node"}
 	views := requesttest.ScannedViews{Ledger: s.Memory, Clients: s.Clients}
-	var err error
-	s.requests, err = request.NewDesk(who, s.Store, clocktest.Clock{}, s.Policies, s.Engine, s.Host,
+	s.requests = request.NewDesk(who, s.Store, clocktest.Clock{}, s.Policies, s.Engine, s.Host,
 		views, standing.NewBook(s.Store, clocktest.Clock{}), requesttest.HealthyService{Draw: s.Random}, request.Options{Bin: true})
-	if err != nil {
-		s.t.Fatal(err)
-	}
 	s.orders = s.newDesk(s.requests)
 }
 

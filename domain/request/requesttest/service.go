@@ -33,5 +33,8 @@ func (HealthyService) SaveAliveAt(time.Time) {}
 // Witness writes nothing.
 func (HealthyService) Witness(context.Context, string, uint64) error { return nil }
 
+// Unreachable finds every client at the gateway. With it, the service also suits the desk for standing orders.
+func (HealthyService) Unreachable(string) op.Obstacle { return op.Obstacle{} }
+
 // Rollbacks returns none.
 func (HealthyService) Rollbacks() request.Rollbacks { return nil }

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -87,13 +88,7 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	}
 
 	s.Clients = client.NewBook(who, s.Store, clocktest.Clock{}, func() uint64 { return s.Engine.Leadership().Epoch })
-	s.Desk, err = standing.NewDesk(standing.Config{
-		Identity: who, Store: s.Store, Book: book, Policies: s.Policies, Engine: s.Engine, Host: w.Host, Clock: clocktest.Clock{},
-		CheckSpace: func() error { return nil },
-	})
-	if err != nil {
-		w.tb.Fatalf("new desk: %v", err)
-	}
+	s.Desk = standing.NewDesk(who, s.Store, clocktest.Clock{}, s.Policies, s.Engine, w.Host, book, requesttest.HealthyService{})
 	return s
 }
 

@@ -42,14 +42,9 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 	s := p.sim
 	// Without Options.Go, the scheduler knows every goroutine. Without MaxPause, dozing doesn't count as an outage.
 	service := simulatedService{requesttest.HealthyService{Draw: p.draw}, p, cfg.Store, h}
-	p.desk = must(request.NewDesk(cfg.Identity, cfg.Store, p, p.book, p.engine, h,
-		simulatedViews{p}, switchedFreeze{p.standingOrders, s}, service, request.Options{Bin: true}))
-	p.standing = must(standing.NewDesk(standing.Config{
-		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders,
-		Policies: p.book, Engine: p.engine, Host: h, Clock: p, CheckSpace: func() error {
-			return nil
-		},
-	}))
+	p.desk = request.NewDesk(cfg.Identity, cfg.Store, p, p.book, p.engine, h,
+		simulatedViews{p}, switchedFreeze{p.standingOrders, s}, service, request.Options{Bin: true})
+	p.standing = standing.NewDesk(cfg.Identity, cfg.Store, p, p.book, p.engine, h, p.standingOrders, service)
 	ctx = context.WithValue(ctx, callerKey{}, " to tend requests")
 	s.calls.Go(func() {
 		for p.Wait(ctx, request.ReconcileEvery) == nil {

@@ -53,6 +53,7 @@ func (noService) CheckAllUpgraded() error                       { return errRead
 func (noService) AliveAt() time.Time                            { return time.Time{} }
 func (noService) SaveAliveAt(time.Time)                         {}
 func (noService) Witness(context.Context, string, uint64) error { return errReadOnly }
+func (noService) Unreachable(string) op.Obstacle                { return op.Obstacle{} }
 func (s noService) Rollbacks() request.Rollbacks                { return s.rollbacks }
 
 type deskWithoutHost struct{ *request.Desk }

@@ -96,17 +96,8 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	}
 
 	views := l.deskViews(client.NewBook(who, l.store, then, func() uint64 { return 0 }), then.Now)
-	desk, err := request.NewDesk(who, l.store, then, policy, idle, noHost{}, views, orders, noService{rollbacks}, request.Options{Bin: true})
-	if err != nil {
-		return err
-	}
-	standingDesk, err := standing.NewDesk(standing.Config{
-		Identity: who, Store: l.store, Book: orders, Policies: policy, Engine: idle, Host: noHost{}, Clock: then,
-		CheckSpace: noService{}.CheckSpace,
-	})
-	if err != nil {
-		return err
-	}
+	desk := request.NewDesk(who, l.store, then, policy, idle, noHost{}, views, orders, noService{rollbacks}, request.Options{Bin: true})
+	standingDesk := standing.NewDesk(who, l.store, then, policy, idle, noHost{}, orders, noService{})
 	api, err := httpapi.New(httpapi.Config{
 		Engine: idle, Ledger: l.store, StoreName: storeName, Queue: recoveryqueue.New(inFlight.data), QueueLag: inFlight.Lag,
 		Callers: route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},

@@ -111,16 +111,11 @@ func (h *ciHistory) start(store eventstore.Store) {
 	})
 	s.must(err)
 	<-h.engine.Ready()
-	hasSpace := func() error { return nil }
+	service := requesttest.HealthyService{Draw: newClaim}
 	clients := client.NewBook(who, store, h, func() uint64 { return h.engine.Leadership().Epoch })
 	views := unscannedViews{requesttest.ScannedViews{Ledger: storetest.NewMemory(store.LedgerID()), Clients: clients}, h}
-	h.requests, err = request.NewDesk(who, store, h, policies, h.engine, h.host,
-		views, book, requesttest.HealthyService{Draw: newClaim}, request.Options{Bin: true})
-	s.must(err)
-	desk, err := standing.NewDesk(standing.Config{
-		Identity: who, Store: store, Book: book, Policies: policies, Engine: h.engine, Host: h.host, Clock: h, CheckSpace: hasSpace,
-	})
-	s.must(err)
+	h.requests = request.NewDesk(who, store, h, policies, h.engine, h.host, views, book, service, request.Options{Bin: true})
+	desk := standing.NewDesk(who, store, h, policies, h.engine, h.host, book, service)
 	h.standing = desk
 	s.allowRemovals(desk, who.Site.Audience(), ciPerson.Client, h.Now())
 	h.orders = orders.NewDesk(ctx, clients, store, h, h.engine, ordersHost{Host: h.host},

@@ -29,15 +29,12 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	s.clients = client.NewBook(s.identity(), s.metrics.Store(s.Store), clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	s.clients.Patience = s.opts.Patience
 
-	var err error
-	s.Desk, err = request.NewDesk(s.identity(), s.metrics.Store(s.features), clock.System{}, sharedPolicy{s}, s.promptEngine(), s.Host,
+	s.Desk = request.NewDesk(s.identity(), s.metrics.Store(s.features), clock.System{}, sharedPolicy{s}, s.promptEngine(), s.Host,
 		s.deskViews(), s.standingOrders, deskService{s, alive}, request.Options{
 			Bin: s.hasBin(), Go: w.running.Go, MaxPause: maxPause,
 			PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
 		})
-	if err != nil {
-		return err
-	}
+
 	w.every(request.ReconcileEvery, func(ctx context.Context) {
 		s.Desk.TakeUpKept(ctx)
 		_ = s.Desk.SettleRestore(ctx) // look.restore lists a failure
@@ -63,7 +60,7 @@ func (s *Service) deskViews() *deskviews.Views {
 	return deskviews.New(s.views.of, s.Store, s.clients, s.views.bin.Current, clock.System{}.Now)
 }
 
-// A deskService implements request.Service.
+// A deskService implements request.Service and standing.Service.
 type deskService struct {
 	service *Service
 	alive   *heartbeatFile
@@ -76,6 +73,8 @@ func (d deskService) CheckAllUpgraded() error      { return d.service.instances.
 func (d deskService) AliveAt() time.Time           { return d.alive.last() }
 func (d deskService) SaveAliveAt(now time.Time)    { d.alive.touch(now) }
 func (d deskService) Rollbacks() request.Rollbacks { return d.service.rollbacks }
+
+func (d deskService) Unreachable(name string) op.Obstacle { return d.service.unreachable(name) }
 
 func (d deskService) Witness(ctx context.Context, stream string, revision uint64) error {
 	return d.service.vetoes.witness(ctx, stream, revision)

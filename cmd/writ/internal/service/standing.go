@@ -12,10 +12,7 @@ type standingPart struct{ service *Service }
 
 func (p standingPart) start(context.Context, *workers) error {
 	s := p.service
-	var err error
-	s.StandingDesk, err = standing.NewDesk(standing.Config{
-		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: sharedPolicy{s},
-		Engine: s.promptEngine(), Host: s.Host, Clock: clock.System{}, CheckSpace: s.checkDiskSpace, Unreachable: s.unreachable,
-	})
-	return err
+	s.StandingDesk = standing.NewDesk(s.identity(), s.metrics.Store(s.Store), clock.System{}, sharedPolicy{s}, s.promptEngine(), s.Host,
+		s.standingOrders, deskService{service: s})
+	return nil
 }
