@@ -2,10 +2,12 @@ package engine_test
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/refusal"
 )
@@ -13,6 +15,8 @@ import (
 func TestInstanceSaysWhyItAcceptsNothing(t *testing.T) {
 	type status = engine.LeadershipStatus
 	oldCopy := errors.New("an old copy")
+	temporary := leader.NewSuspension(slog.New(slog.DiscardHandler))
+	temporary.Suspend(leader.HostFull, errors.New("too many tokens"))
 
 	for name, c := range map[string]struct {
 		status   status
@@ -24,6 +28,8 @@ func TestInstanceSaysWhyItAcceptsNothing(t *testing.T) {
 		"halted standby":      {status: status{Leader: "b", Suspended: oldCopy}, want: "the leader is b"},
 		"halted, and alone":   {status: status{Suspended: oldCopy}, want: "an old copy", isHalted: true},
 		"halted leader":       {status: status{Leads: true, Suspended: oldCopy}, want: "an old copy", isHalted: true},
+		"paused, and alone":   {status: status{Suspended: temporary.Suspended()}, want: "not the leader"},
+		"paused leader":       {status: status{Leads: true, Suspended: temporary.Suspended()}, want: "too many tokens"},
 		"login is rejected":   {status: status{ReadError: eventstore.ErrLoginRejected}, want: "see writ status"},
 		"leader without room": {status: status{Leads: true}, space: errors.New("a full disk"), want: "a full disk"},
 	} {
