@@ -1,6 +1,6 @@
 // Package slowtest reads the one switch that chooses tests and their cases, the variable WRIT_TEST_LEVEL:
 //
-//	unset  the quick tests, which need only Go; once compiled, they take about four minutes on two slow cores
+//	unset  the quick tests, which need only Go
 //	slow   also what CI runs for every change
 //	long   also what takes many minutes
 //
