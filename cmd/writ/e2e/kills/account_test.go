@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	bypasses "github.com/writ-pve/writ/domain/outside"
 )
 
 // verifyAudit runs writ audit verify.
@@ -56,6 +57,7 @@ type attempt struct {
 	keyless   bool
 	announced time.Time
 	request   op.Request
+	task      string
 	failed    *op.Failed
 	succeeded bool
 }
@@ -70,6 +72,7 @@ type record struct {
 	credential map[string][]*attempt // announced ones; root@pam has many
 	attempts   map[string]*attempt   // by op id
 	contested  int
+	bypasses   []bypasses.Destroyed
 	cuts       []cut
 }
 
@@ -93,6 +96,12 @@ func (s *site) readRecord() *record {
 		switch e.Type {
 		case op.TypeContested:
 			r.contested++
+		case bypasses.TypeDestroyed:
+			var bypass bypasses.Destroyed
+			if err := json.Unmarshal(e.Data, &bypass); err != nil {
+				s.t.Fatalf("position %d: %v", e.Position, err)
+			}
+			r.bypasses = append(r.bypasses, bypass)
 		case op.TypeTookOver:
 			left := make(cut)
 			for _, state := range inFlight {
@@ -133,6 +142,8 @@ func (r *record) take(ev op.Event) {
 		a := r.attempts[h.OpID]
 		a.announced, a.request = h.At, ev.Request
 		r.credential[ev.Credential] = append(r.credential[ev.Credential], a)
+	case *op.TaskRunning:
+		r.attempts[h.OpID].task = ev.UPID
 	case *op.Failed:
 		r.attempts[h.OpID].failed = ev
 	case *op.Succeeded:
@@ -160,7 +171,9 @@ func (s *site) account(left map[string]bool) {
 		s.t.Errorf("contested: got %d tasks of ops that had ended, want none", r.contested)
 	}
 	s.checkTold(r, left)
-	s.checkEffects(r, s.checkRequests(r))
+	sent := s.checkRequests(r)
+	s.checkEffects(r, sent)
+	s.checkLogs(r, sent)
 	s.checkGuests()
 	s.coverage(r)
 }
@@ -274,6 +287,23 @@ func (s *site) checkRequests(r *record) (sent map[*attempt]int) {
 		s.t.Errorf("requests that arrived once more: got %d, want at most the %d that the cluster itself repeated", twice, repeats)
 	}
 	return sent
+}
+
+// checkLogs checks that no process has crashed, or raised an alarm about anything but a second wipe.
+func (s *site) checkLogs(r *record, sent map[*attempt]int) {
+	s.t.Helper()
+	for _, p := range s.processes {
+		for _, line := range p.log.wrong() {
+			isRight := slices.ContainsFunc(r.bypasses, func(b bypasses.Destroyed) bool {
+				return strings.HasSuffix(line, " upid="+b.UPID) && isSecondWipe(b, sent)
+			})
+			if isRight {
+				s.t.Logf("after a repeated request: %s", line)
+				continue
+			}
+			s.t.Errorf("logged: %s", line)
+		}
+	}
 }
 
 // checkGuests checks that all other guests still exist.

@@ -96,11 +96,6 @@ func TestKills(t *testing.T) {
 	s.stop()
 	s.verifyAudit(left, "--store", s.events)
 	s.account(left)
-	for _, p := range s.processes {
-		for _, line := range p.log.wrong() {
-			t.Errorf("logged: %s", line)
-		}
-	}
 	s.report()
 }
 

@@ -86,11 +86,7 @@ func TestLedgerKilled(t *testing.T) {
 	s.verifyAudit(left, "--url", s.load.base, "--token-file", s.token)
 	s.stop()
 	ledger.stop()
+	s.processes = append(s.processes, ledger.process)
 	s.account(left)
-	for _, p := range append(s.processes, ledger.process) {
-		for _, line := range p.log.wrong() {
-			t.Errorf("logged: %s", line)
-		}
-	}
 	s.report()
 }

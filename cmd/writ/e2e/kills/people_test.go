@@ -21,7 +21,8 @@ func (s *site) giveUp(base string, r ops.Recovery) {
 		return
 	}
 	for _, it := range r.Ops {
-		if !rightlyOpen(it) || it.Revision == nil {
+		needsPeople := rightlyOpen(it) || looksUnrestored(it, s.cluster.effects)
+		if !needsPeople || it.Revision == nil {
 			continue
 		}
 		now := time.Now().UTC().Truncate(time.Second)
