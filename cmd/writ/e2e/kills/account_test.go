@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	bypasses "github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/outside"
 )
 
 // verifyAudit runs writ audit verify.
@@ -57,7 +57,7 @@ type attempt struct {
 	keyless   bool
 	announced time.Time
 	request   op.Request
-	task      string
+	upid      string
 	failed    *op.Failed
 	succeeded bool
 }
@@ -72,7 +72,7 @@ type record struct {
 	credential map[string][]*attempt // announced ones; root@pam has many
 	attempts   map[string]*attempt   // by op id
 	contested  int
-	bypasses   []bypasses.Destroyed
+	bypasses   []outside.Destroyed
 	cuts       []cut
 }
 
@@ -96,8 +96,8 @@ func (s *site) readRecord() *record {
 		switch e.Type {
 		case op.TypeContested:
 			r.contested++
-		case bypasses.TypeDestroyed:
-			var bypass bypasses.Destroyed
+		case outside.TypeDestroyed:
+			var bypass outside.Destroyed
 			if err := json.Unmarshal(e.Data, &bypass); err != nil {
 				s.t.Fatalf("position %d: %v", e.Position, err)
 			}
@@ -143,7 +143,7 @@ func (r *record) take(ev op.Event) {
 		a.announced, a.request = h.At, ev.Request
 		r.credential[ev.Credential] = append(r.credential[ev.Credential], a)
 	case *op.TaskRunning:
-		r.attempts[h.OpID].task = ev.UPID
+		r.attempts[h.OpID].upid = ev.UPID
 	case *op.Failed:
 		r.attempts[h.OpID].failed = ev
 	case *op.Succeeded:
@@ -289,15 +289,15 @@ func (s *site) checkRequests(r *record) (sent map[*attempt]int) {
 	return sent
 }
 
-// checkLogs checks that no process has crashed, or raised an alarm about anything but a second wipe.
+// checkLogs reports the crashes and alarms in the logs. Only a second wipe may raise an alarm.
 func (s *site) checkLogs(r *record, sent map[*attempt]int) {
 	s.t.Helper()
 	for _, p := range s.processes {
 		for _, line := range p.log.wrong() {
-			isRight := slices.ContainsFunc(r.bypasses, func(b bypasses.Destroyed) bool {
+			isExpected := slices.ContainsFunc(r.bypasses, func(b outside.Destroyed) bool {
 				return strings.HasSuffix(line, " upid="+b.UPID) && isSecondWipe(b, sent)
 			})
-			if isRight {
+			if isExpected {
 				s.t.Logf("after a repeated request: %s", line)
 				continue
 			}

@@ -21,7 +21,7 @@ func (s *site) giveUp(base string, r ops.Recovery) {
 		return
 	}
 	for _, it := range r.Ops {
-		needsPeople := rightlyOpen(it) || looksUnrestored(it, s.cluster.effects)
+		needsPeople := rightlyOpen(it) || isUndecidedAfterSecondRestore(it, s.cluster.effects)
 		if !needsPeople || it.Revision == nil {
 			continue
 		}

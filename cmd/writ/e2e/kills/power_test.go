@@ -97,7 +97,7 @@ type history struct {
 	t     *testing.T
 	rng   *rand.Rand
 	disk  *crashtest.Disk
-	host  *outside
+	host  *survivingHost
 	clock fastClock
 	log   *tail
 
@@ -120,7 +120,7 @@ type powerOrder struct {
 func newHistory(t *testing.T, seed uint64) *history {
 	t.Helper()
 	h := &history{
-		t: t, rng: rand.New(rand.NewPCG(seed, 1)), disk: crashtest.NewDisk(), host: newOutside(seed),
+		t: t, rng: rand.New(rand.NewPCG(seed, 1)), disk: crashtest.NewDisk(), host: newSurvivingHost(seed),
 		clock: fastClock{time.Now()}, log: &tail{}, found: make(map[op.State]int),
 	}
 	if err := pebblestore.Create(ledgerDir, powerLedger, h.options(h.disk)); err != nil {

@@ -8,18 +8,18 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
-	bypasses "github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/outside"
 )
 
-// This file has what the service rightly does after the cluster has delivered a request twice.
+// This file recognises the correct reactions to a request that the cluster has delivered twice.
 
 // isSecondWipe reports whether a bypass is the repeat of an attempt's wipe. Disks are wiped as root@pam, so the service can't tell
 // that task from root's own, and must raise an alarm. sent counts each attempt's requests that arrived.
-func isSecondWipe(bypass bypasses.Destroyed, sent map[*attempt]int) bool {
+func isSecondWipe(bypass outside.Destroyed, sent map[*attempt]int) bool {
 	for a, arrivals := range sent {
 		on := a.intent.Target
 		isSameDisk := on.Disk != "" && on.Disk == bypass.Target.Disk && on.Node == bypass.Target.Node
-		hasOtherTask := a.task != "" && a.task != bypass.UPID
+		hasOtherTask := a.upid != "" && a.upid != bypass.UPID
 		if isSameDisk && hasOtherTask && arrivals > 1 {
 			return true
 		}
@@ -27,9 +27,9 @@ func isSecondWipe(bypass bypasses.Destroyed, sent map[*attempt]int) bool {
 	return false
 }
 
-// looksUnrestored reports whether an op waits for people because a second task has restored its container again. That gives the
-// volumes their first names back, so the container looks as if nothing had happened.
-func looksUnrestored(it ops.RecoveryItem, effects func() []cluster.Effect) bool {
+// isUndecidedAfterSecondRestore reports whether a repeated restore has left an op for people to settle. The second restore reuses
+// the original volume names, so the container looks unchanged.
+func isUndecidedAfterSecondRestore(it ops.RecoveryItem, effects func() []cluster.Effect) bool {
 	if !it.Indeterminate || !strings.Contains(it.Detail, "the container is as it was") {
 		return false
 	}
@@ -45,20 +45,23 @@ func TestOnlyRepeatedWipeMayRaiseAlarm(t *testing.T) {
 	disk := op.Target{Node: "pve1", Disk: "/dev/sdb"}
 
 	for name, c := range map[string]struct {
-		bypass   bypasses.Destroyed
-		task     string
+		bypass   outside.Destroyed
+		upid     string
 		arrivals int
 		want     bool
 	}{
-		"the repeat":         {bypass: bypasses.Destroyed{Target: disk, UPID: "second"}, task: "first", arrivals: 2, want: true},
-		"the attempt's task": {bypass: bypasses.Destroyed{Target: disk, UPID: "first"}, task: "first", arrivals: 2},
-		"no repeat":          {bypass: bypasses.Destroyed{Target: disk, UPID: "second"}, task: "first", arrivals: 1},
-		"no task on record":  {bypass: bypasses.Destroyed{Target: disk, UPID: "second"}, arrivals: 2},
+		"the repeat":         {bypass: outside.Destroyed{Target: disk, UPID: "second"}, upid: "first", arrivals: 2, want: true},
+		"the attempt's task": {bypass: outside.Destroyed{Target: disk, UPID: "first"}, upid: "first", arrivals: 2},
+		"no repeat":          {bypass: outside.Destroyed{Target: disk, UPID: "second"}, upid: "first", arrivals: 1},
+		"no task on record":  {bypass: outside.Destroyed{Target: disk, UPID: "second"}, arrivals: 2},
+		"another node": {
+			bypass: outside.Destroyed{Target: op.Target{Node: "pve2", Disk: disk.Disk}, UPID: "second"}, upid: "first", arrivals: 2,
+		},
 		"another disk": {
-			bypass: bypasses.Destroyed{Target: op.Target{Node: "pve1", Disk: "/dev/sdc"}, UPID: "second"}, task: "first", arrivals: 2,
+			bypass: outside.Destroyed{Target: op.Target{Node: "pve1", Disk: "/dev/sdc"}, UPID: "second"}, upid: "first", arrivals: 2,
 		},
 	} {
-		a := &attempt{intent: op.Intent{Target: disk}, task: c.task}
+		a := &attempt{intent: op.Intent{Target: disk}, upid: c.upid}
 		if got := isSecondWipe(c.bypass, map[*attempt]int{a: c.arrivals}); got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
@@ -67,17 +70,23 @@ func TestOnlyRepeatedWipeMayRaiseAlarm(t *testing.T) {
 
 func TestOnlyRepeatedRestoreMayStayUndecided(t *testing.T) {
 	t.Parallel()
-	it := ops.RecoveryItem{UPID: "first:token:", Indeterminate: true, Detail: "the container is as it was, to the byte"}
+	const unchanged = "the container is as it was, to the byte"
+	repeat := cluster.Effect{Kind: cluster.GuestRestored, Auth: "token", UPID: "second:token:"}
 
 	for name, c := range map[string]struct {
+		detail string
 		effect cluster.Effect
 		want   bool
 	}{
-		"the repeat":         {effect: cluster.Effect{Kind: cluster.GuestRestored, Auth: "token", UPID: "second:token:"}, want: true},
-		"the attempt's task": {effect: cluster.Effect{Kind: cluster.GuestRestored, Auth: "token", UPID: it.UPID}},
-		"another attempt":    {effect: cluster.Effect{Kind: cluster.GuestRestored, Auth: "other", UPID: "second:other:"}},
+		"the repeat":         {detail: unchanged, effect: repeat, want: true},
+		"another reason":     {detail: "the guest is locked", effect: repeat},
+		"the attempt's task": {detail: unchanged, effect: cluster.Effect{Kind: repeat.Kind, Auth: "token", UPID: "first:token:"}},
+		"another attempt":    {detail: unchanged, effect: cluster.Effect{Kind: repeat.Kind, Auth: "other", UPID: "second:other:"}},
+		"another effect":     {detail: unchanged, effect: cluster.Effect{Kind: cluster.GuestStarted, Auth: "token", UPID: repeat.UPID}},
 	} {
-		if got := looksUnrestored(it, func() []cluster.Effect { return []cluster.Effect{c.effect} }); got != c.want {
+		it := ops.RecoveryItem{UPID: "first:token:", Indeterminate: true, Detail: c.detail}
+		effects := func() []cluster.Effect { return []cluster.Effect{c.effect} }
+		if got := isUndecidedAfterSecondRestore(it, effects); got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// An outside is a host that survives the power failures. It loses and delays requests and replies,
+// A survivingHost outlives the power failures. It loses and delays requests and replies,
 // and keeps an account of all effects. Its time passes with each request.
-type outside struct {
+type survivingHost struct {
 	mu   sync.Mutex
 	rng  *rand.Rand
 	calm bool // nothing goes wrong any more
@@ -44,16 +44,16 @@ var (
 
 const beforeEffect = "VM is locked (backup)"
 
-func newOutside(seed uint64) *outside {
-	return &outside{
+func newSurvivingHost(seed uint64) *survivingHost {
+	return &survivingHost{
 		rng: rand.New(rand.NewPCG(seed, 3)), gone: make(map[int]bool), sent: make(map[string]*sent), dead: make(map[string]bool),
 	}
 }
 
-func (h *outside) chance(percent int) bool { return !h.calm && h.rng.IntN(100) < percent }
+func (h *survivingHost) chance(percent int) bool { return !h.calm && h.rng.IntN(100) < percent }
 
 // pass delivers delayed requests. Called with the lock held.
-func (h *outside) pass() {
+func (h *survivingHost) pass() {
 	var still []*sent
 	for _, r := range h.late {
 		if r.delay--; r.delay > 0 {
@@ -66,7 +66,7 @@ func (h *outside) pass() {
 }
 
 // settle delivers all delayed requests.
-func (h *outside) settle() {
+func (h *survivingHost) settle() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, r := range h.late {
@@ -76,7 +76,7 @@ func (h *outside) settle() {
 }
 
 // arrive turns a request into a task. Called with the lock held.
-func (h *outside) arrive(r *sent) {
+func (h *survivingHost) arrive(r *sent) {
 	vmid := r.l.Target.Guest.VMID
 	if h.dead[r.l.OpID] || h.gone[vmid] {
 		return
@@ -104,7 +104,7 @@ func volumeOf(vmid int) string { return fmt.Sprintf("local-lvm:vm-%d-disk-0", vm
 
 // A line connects one life of the service to the host until the power fails.
 type line struct {
-	*outside
+	*survivingHost
 	power *power
 }
 
