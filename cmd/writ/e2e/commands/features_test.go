@@ -233,8 +233,8 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 
 // The folder of the last release in testdata/released, and the Since of the features that it lacks.
 const (
-	lastRelease      = "19"
-	afterLastRelease = feature.AfterNineteenthRelease
+	lastRelease      = "20"
+	afterLastRelease = feature.AfterTwentiethRelease
 )
 
 // The last release's list of members is complete. If that is missing, -update writes it.
