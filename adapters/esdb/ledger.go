@@ -27,15 +27,11 @@ const (
 	// ledgerCreated is the type of that event.
 	ledgerCreated = "LedgerCreated"
 
-	// format is the format that this program writes. A ledger records the oldest format that may write
-	// to it.
-	format = 1
-
 	// oldestMajor is the first server version whose subscriptions report that they have caught up.
 	oldestMajor = 23
 )
 
-// An identity is the data of the ledger's own record.
+// An identity is the data of the ledger's own record. It has the format in which the ledger was created, and never changes.
 type identity struct {
 	Format       int    `json:"format"`
 	OldestWriter int    `json:"oldest_writer"`
@@ -49,11 +45,8 @@ var sixteenHex = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
 func (id identity) check() error {
 	switch {
-	case id.OldestWriter > format:
-		return fmt.Errorf(
-			"the ledger needs a version of writ that writes format %d, and this one writes %d: install a newer one",
-			id.OldestWriter, format,
-		)
+	case id.OldestWriter > eventstore.Format:
+		return &eventstore.NewerFormatError{Format: id.OldestWriter}
 	case id.Format < 1 || !sixteenHex.MatchString(id.Ledger) || !sixteenHex.MatchString(id.Store):
 		return &eventstore.CorruptError{Stream: LedgerStream, Why: "revision 0 is not the record of a ledger"}
 	}
@@ -81,7 +74,8 @@ func Create(ctx context.Context, o Options, ledger eventstore.LedgerID) error {
 	var store [8]byte
 	_, _ = rand.Read(store[:]) // never fails
 	data, err := json.Marshal(identity{
-		Format: format, OldestWriter: format, Ledger: string(ledger), Store: hex.EncodeToString(store[:]), Copy: o.Unfinished,
+		Format: eventstore.Format, OldestWriter: eventstore.Format,
+		Ledger: string(ledger), Store: hex.EncodeToString(store[:]), Copy: o.Unfinished,
 	})
 	if err != nil {
 		return refuse(err)

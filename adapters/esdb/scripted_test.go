@@ -521,7 +521,7 @@ func TestOpenRejects(t *testing.T) {
 		"record without ledger": {data(`{"format":1,"oldest_writer":1,"store":"0123456789abcdef"}`), "corrupt"},
 		"record without store":  {data(`{"format":1,"oldest_writer":1,"ledger":"3f9c2ab41d6e4a70"}`), "corrupt"},
 		"newer format": {
-			data(`{"format":2,"oldest_writer":2,"ledger":"3f9c2ab41d6e4a70","store":"0123456789abcdef"}`), "install a newer one",
+			data(`{"format":99,"oldest_writer":99,"ledger":"3f9c2ab41d6e4a70","store":"0123456789abcdef"}`), "upgrade writ",
 		},
 		"invalid id":          {data(`{"format":1,"oldest_writer":1,"ledger":"3F9C2AB41D6E4A70","store":"0123456789abcdef"}`), "corrupt"},
 		"record without time": {func(s *scripted) { s.record.GetEvent().Event.Metadata["created"] = "" }, "created"},

@@ -17,13 +17,9 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// formatVersion is the format that this program writes. A marker also names the oldest format
-// whose programs may write to the folder, because some changes are compatible.
-const formatVersion = 1
-
 // Files besides pebble's.
 const (
-	markerFile = "writ-ledger" // written last by Create, never changed
+	markerFile = "writ-ledger" // written last by Create, and only changed by RaiseFormat
 	ownerFile  = "writ-owner"  // only for error messages: the lock is pebble's
 	endFile    = "writ-end"    // a position that the ledger has reached
 	damageFile = "writ-damage" // the damage found while the ledger was open
@@ -31,10 +27,14 @@ const (
 	unfinishedFile = "writ-unfinished" // exists until a copy into the folder is complete
 )
 
-// A marker is the content of markerFile.
+// A marker is the content of markerFile. Programs of a format below oldestWriter refuse the folder.
 type marker struct {
 	format, oldestWriter int
 	ledger               eventstore.LedgerID
+}
+
+func currentMarker(ledger eventstore.LedgerID) marker {
+	return marker{format: eventstore.Format, oldestWriter: eventstore.Format, ledger: ledger}
 }
 
 func (m marker) encode() []byte {
@@ -105,11 +105,27 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 			Why: fmt.Sprintf("%s: %s: restore the folder from a backup", disk.PathJoin(dir, markerFile), err),
 		}
 	}
-	if m.oldestWriter > formatVersion {
-		return marker{}, fmt.Errorf("open ledger %s: it needs a program that knows format %d, this one knows %d: run a newer writ",
-			dir, m.oldestWriter, formatVersion)
+	if m.oldestWriter > eventstore.Format {
+		return marker{}, fmt.Errorf("open ledger %s: %w", dir, &eventstore.NewerFormatError{Format: m.oldestWriter})
 	}
 	return m, nil
+}
+
+// FormatOf returns the format of the ledger in a folder, even while another process has it open.
+func FormatOf(dir string) (int, error) {
+	m, err := readMarker(diskFor(dir), dir)
+	return m.format, err
+}
+
+func (s *store) RaiseFormat() error {
+	m, err := readMarker(s.disk, s.dir)
+	if err != nil {
+		return err
+	}
+	if m.oldestWriter == eventstore.Format {
+		return failstop.SyncDir(s.disk, s.dir) // an earlier call may have failed between its rename and its sync
+	}
+	return writeFile(s.disk, s.dir, markerFile, currentMarker(s.ledger).encode())
 }
 
 // checkEmpty accepts an empty or missing folder.

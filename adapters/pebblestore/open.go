@@ -108,8 +108,7 @@ func create(dir string, ledger eventstore.LedgerID, o Options, fill func(*pebble
 	}
 
 	// Write the marker last: without it the folder isn't a ledger.
-	m := marker{format: formatVersion, oldestWriter: formatVersion, ledger: ledger}
-	return writeFile(o.FS, dir, markerFile, m.encode())
+	return writeFile(o.FS, dir, markerFile, currentMarker(ledger).encode())
 }
 
 // Open opens a ledger. It rejects a folder that doesn't exist, is empty, isn't a ledger, needs a

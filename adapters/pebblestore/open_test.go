@@ -104,9 +104,9 @@ func TestOpenRejects(t *testing.T) {
 		}, []string{"corrupt", "mixed"}},
 		"an incompatible newer format": {func(t *testing.T) string {
 			dir := ledger(t)
-			write(t, dir+"/writ-ledger", fmt.Sprintf(marker, "3", "2", ledgerID))
+			write(t, dir+"/writ-ledger", fmt.Sprintf(marker, "100", "99", ledgerID))
 			return dir
-		}, []string{"newer writ"}},
+		}, []string{"format 99", "upgrade writ"}},
 		"a ledger that had reached a later position": {func(t *testing.T) string {
 			dir := ledger(t)
 			write(t, dir+"/writ-end", "7\n")
@@ -154,7 +154,7 @@ func TestOpenAcceptsCompatibleNewerFormat(t *testing.T) {
 	if err := pebblestore.Create(dir, ledgerID, pebblestore.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	write(t, dir+"/writ-ledger", "writ ledger\nformat 2\noldest-writer 1\ncolour blue\nledger "+ledgerID+"\n")
+	write(t, dir+"/writ-ledger", "writ ledger\nformat 99\noldest-writer 1\ncolour blue\nledger "+ledgerID+"\n")
 	open(t, dir, pebblestore.Options{})
 }
 

@@ -24,6 +24,7 @@ type storeMethods interface {
 	HaltReason() error
 	LedgerID() eventstore.LedgerID
 	Finish() error
+	RaiseFormat() error
 	Close() error
 	Head(ctx context.Context, stream eventstore.StreamID) (eventstore.Recorded, error)
 	ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error]
@@ -93,6 +94,9 @@ func (s *Store) LedgerID() eventstore.LedgerID { return s.impl.LedgerID() }
 
 // Finish records that a copy is complete: see [Options.Unfinished]. It is idempotent.
 func (s *Store) Finish() error { return s.impl.Finish() }
+
+// RaiseFormat makes programs of a lower format refuse the folder and its later backups. It is idempotent.
+func (s *Store) RaiseFormat() error { return s.impl.RaiseFormat() }
 
 // Close finishes the appends in progress, ends everything else with ErrClosed, and releases
 // the folder. If the store has halted, Close returns the reason and leaves the folder as it

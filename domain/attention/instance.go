@@ -102,6 +102,9 @@ func OfInstance(i Instance) []Entry {
 		if leader.MissedAcceptance(i.Suspended) {
 			remedy = "Do that on this instance's machine"
 		}
+		if _, isNewer := errors.AsType[*eventstore.NewerFormatError](i.Suspended); isNewer {
+			remedy = "Install the version that the other instances run, and restart the service"
+		}
 		return []Entry{{Kind: Halted, Text: "No operation starts: " + i.Suspended.Error(), Remedy: remedy, Notify: Elsewhere}}
 	case i.Ready:
 		return nil

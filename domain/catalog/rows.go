@@ -264,6 +264,9 @@ var rows = []Row{
 		return fmt.Sprintf("%s reports that a rehearsal has passed on Proxmox VE %s", e.By, e.Release)
 	}),
 	row(feature.TypeUsed, feature.Stream, func(e *feature.Used) string { return e.What + "; older versions can't read that" }),
+	row(op.TypeNewerWritRequired, op.StoreStream, func(e *op.NewerWritRequired) string {
+		return fmt.Sprintf("%s raised the ledger's format to %d", e.Instance, e.Format)
+	}),
 	row(op.TypeStoreClosed, op.StoreStream, func(e *op.StoreClosed) string {
 		return fmt.Sprintf("%s moved the ledger to %s", e.By, e.Destination())
 	}),

@@ -6,7 +6,6 @@ var binClasses = []*Description{&guestSetAside, &guestKeep, &backupProtect, &bac
 // notes says why, if they have room. The digest binds the write to the present configuration.
 var guestSetAside = Description{
 	Name:      "guest-set-aside",
-	Since:     "0.1.0",
 	Benign:    true,
 	OrderedBy: "writ request",
 	Requests: configure(Request{
@@ -23,7 +22,6 @@ var guestSetAside = Description{
 // guestKeep takes a guest out of the recycle bin, and restores its notes and autostart.
 var guestKeep = Description{
 	Name:      "guest-keep",
-	Since:     "0.1.0",
 	Benign:    true,
 	OrderedBy: "writ keep",
 	Requests: configure(Request{
@@ -46,7 +44,6 @@ var guestKeep = Description{
 // Retention groups backups by VMID, so those of the VMID's next guest would push it out.
 var backupProtect = Description{
 	Name:      "backup-protect",
-	Since:     "0.1.0",
 	Benign:    true,
 	OrderedBy: "protect_backup in the policy",
 	Requests:  editBackup("1"),
@@ -64,7 +61,6 @@ var backupProtect = Description{
 // temporary.
 var backupPin = Description{
 	Name:       "backup-pin",
-	Since:      "0.1.0",
 	Benign:     true,
 	OrderedBy:  "undo in the policy",
 	Reconciled: true,
@@ -77,7 +73,6 @@ var backupPin = Description{
 // backupUnpin lifts that protection, and removes its line.
 var backupUnpin = Description{
 	Name:       "backup-unpin",
-	Since:      "0.1.0",
 	Benign:     true,
 	OrderedBy:  "writ keep",
 	Reconciled: true,

@@ -15,9 +15,6 @@ var descriptions = slices.Concat([]*Description{&guestDestroy, &restoreOverwrite
 // such as storage-wipe, has another description with the same name. Descriptions are read-only.
 type Description struct {
 	Name string
-	// Since is the version that introduced the class; empty for the first release. Older versions reject
-	// policies that name it.
-	Since string
 	// Benign ops destroy nothing. They may run without a signature if a policy rule allows it.
 	Benign bool
 	// OrderedBy is what leads to such an op, such as a command. Callers can't submit it: only the request desk does. Empty

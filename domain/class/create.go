@@ -40,7 +40,6 @@ var backupCreate = Description{
 // backup has begun, and a container at its end, even if the backup fails (pve-manager VZDump.pm#exec_backup_task).
 var backupOffline = Description{
 	Name:     "backup-offline",
-	Since:    "0.1.0",
 	Requests: map[Kind]Request{VM: vzdumpOffline, Container: vzdumpOffline},
 	Params:   []Param{{Name: "storage", Required: true}},
 	Needs:    []Condition{Unlocked, OutsideHA, Running},

@@ -15,7 +15,6 @@ import (
 var mayNameHostCall = map[string]string{
 	"domain/class/hostcall.go":               "describes the class",
 	"domain/op/class.go":                     "declares its name",
-	"domain/feature/feature.go":              "finds it in recorded events",
 	"domain/gate/hostcall.go":                "names it in messages about policies",
 	"domain/gate/powers_words.go":            "names it in sentences about powers",
 	"adapters/gateway/call/hostcall.go":      "makes such ops",

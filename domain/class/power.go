@@ -49,7 +49,6 @@ var guestReboot = Description{
 var guestReset = Description{
 	Name:     "guest-reset",
 	MayPass:  true,
-	Since:    "0.1.0",
 	Requests: map[Kind]Request{VM: {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/status/reset", Task: "qmreset"}},
 	Needs:    []Condition{Unlocked, Running},
 	Stops:    "as by pressing the reset button",
@@ -74,7 +73,6 @@ var guestStart = Description{
 // host pauses a stopped machine for that, and would start it.
 var guestResume = Description{
 	Name:     "guest-resume",
-	Since:    "0.1.0",
 	Benign:   true,
 	Requests: map[Kind]Request{VM: {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/status/resume", Task: "qmresume"}},
 	Needs:    []Condition{UnlockedOrAsleep, OutsideHA, Asleep},

@@ -73,6 +73,10 @@ type Config struct {
 	// Lease is how long the leader must be silent before this instance takes over. 0 means that no other
 	// instance can use the store, so this one takes over at once.
 	Lease time.Duration
+	// Elect delays the election until it is closed. Nil: the election begins at once.
+	Elect <-chan struct{}
+	// RaiseFormat is [leader.ElectorConfig.RaiseFormat]. Nil: the ledger keeps its format.
+	RaiseFormat func(context.Context) error
 	// OnLead is called after each takeover until it succeeds. Nothing is recovered or launched before.
 	OnLead            func(context.Context) error
 	RollbackDetection leader.Detection

@@ -76,13 +76,22 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		Identity: cfg.Identity, Store: cfg.Store, Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log,
 		Suspension: e.suspension, Detector: e.detector,
 		Lease: cfg.Lease, AppendTimeout: cfg.AppendTimeout, CheckEvery: cfg.RecoverEvery,
-		OnLead: cfg.OnLead, GivesWay: cfg.GivesWay, BeforeTerm: func() { e.recovery.restartFenceTimes() },
+		RaiseFormat: cfg.RaiseFormat, OnLead: cfg.OnLead, GivesWay: cfg.GivesWay,
+		BeforeTerm: func() { e.recovery.restartFenceTimes() },
 	})
 	e.recovery = newRecovery(e)
 	e.refusals = newRefusals(cfg.Store, cfg.Identity)
 
 	e.jobs.Go(e.flushRefusals)
 	e.jobs.Go(func() {
+		if cfg.Elect != nil {
+			select {
+			case <-cfg.Elect:
+			case <-e.stopping.Done():
+				return
+			}
+		}
+
 		e.elector.Run(
 			e.recovery.run,
 			e.elector.CheckHost,

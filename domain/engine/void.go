@@ -25,15 +25,23 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, no op.No) job.Answer {
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
 
+	if err := journal.RefuseNewerFormat(ctx, e.cfg.Store); err != nil {
+		return unconfirmedVoid(n, err)
+	}
+
 	a := e.recordVoid(ctx, n, no)
 	if a.Outcome != job.Voided && a.State != op.StateFailed && !a.NoFurtherAttempt {
 		return a
 	}
 
 	if err := journal.ConfirmOpen(ctx, e.cfg.Store); err != nil {
-		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: err.Error() + "; the writ may still run", Lasting: refusal.IsLasting(err)}
+		return unconfirmedVoid(n, err)
 	}
 	return a
+}
+
+func unconfirmedVoid(n op.Nonce, why error) job.Answer {
+	return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: why.Error() + "; the writ may still run", Lasting: refusal.IsLasting(why)}
 }
 
 func (e *Engine) recordVoid(ctx context.Context, n op.Nonce, no op.No) job.Answer {

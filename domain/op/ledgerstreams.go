@@ -26,10 +26,20 @@ type RollbackAccepted struct {
 // StoreStream holds events about the store itself, which are not copied when the ledger moves to another store.
 const StoreStream = "store"
 
-// TypeStoreClosed is the type of the events in StoreStream.
+// TypeNewerWritRequired is the type of NewerWritRequired. Programs of format 1 print this name, so it has to explain itself.
+const TypeNewerWritRequired = "NewerWritRequired"
+
+// NewerWritRequired records in StoreStream that the ledger's format was raised. No program of a lower format takes over afterwards.
+type NewerWritRequired struct {
+	Format   int       `json:"format"`
+	Instance string    `json:"instance"`
+	At       time.Time `json:"at"`
+}
+
+// TypeStoreClosed is the type of StoreClosed.
 const TypeStoreClosed = "StoreClosed"
 
-// StoreClosed records that the ledger has moved to another store.
+// StoreClosed records that the ledger has moved to another store. It is the last event in StoreStream.
 type StoreClosed struct {
 	At time.Time `json:"at"`
 	By string    `json:"by"` // the system user who moved it

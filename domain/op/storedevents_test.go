@@ -40,7 +40,8 @@ func TestStoredEventsOfOtherStreams(t *testing.T) {
 		op.TypeRefusalsCounted: &op.RefusalsCounted{
 			Agent: "lab", Instance: "node-a", From: at, To: at.Add(time.Minute), ByReason: map[string]int{"unsigned": 3, "expired": 1},
 		},
-		op.TypeStoreClosed: &op.StoreClosed{At: at, By: "root", To: "esdb-0011223344556677"},
+		op.TypeNewerWritRequired: &op.NewerWritRequired{Format: 2, Instance: "node-a", At: at},
+		op.TypeStoreClosed:       &op.StoreClosed{At: at, By: "root", To: "esdb-0011223344556677"},
 		op.TypeRollbackAccepted: &op.RollbackAccepted{
 			Audience: "00112233445566ff", At: at, By: "root", Reason: "disk lost, restored", Attempts: []string{"writ@pve!w-00-1"},
 		},

@@ -108,6 +108,10 @@ func (d *Desk) epoch() uint64 { return d.cfg.Engine.Leadership().Epoch }
 // Void ends a standing order for good, even if it isn't recorded yet. An op that has reached the host
 // continues; no other one begins. Void may be repeated.
 func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason string) (Shown, error) {
+	if err := journal.RefuseNewerFormat(ctx, d.cfg.Store); err != nil {
+		return Shown{}, notRecorded("take back the standing order", err)
+	}
+
 	r, err := d.cfg.Book.Registry(ctx)
 	if err != nil {
 		return Shown{}, notRecorded("take back the standing order", err)
@@ -155,6 +159,10 @@ func FreezeLedger(ctx context.Context, store eventstore.Store, clock journal.Clo
 }
 
 func (d *Desk) freeze(ctx context.Context, epoch uint64, by, reason string) (Freeze, error) {
+	if err := journal.RefuseNewerFormat(ctx, d.cfg.Store); err != nil {
+		return Freeze{}, notRecorded("freeze the standing orders", err)
+	}
+
 	r, err := d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
 		if f := r.Frozen; r.IsFrozen() && f.By == by && f.Reason == reason && d.cfg.Clock.Now().Sub(f.At) < repeatWithin {
 			return nil, nil

@@ -268,7 +268,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 func ours(typ string) bool {
 	switch typ {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
-		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
+		op.TypeAlive, op.TypeRollbackAccepted, journal.TypeForked, op.TypeStoreClosed, op.TypeNewerWritRequired,
+		op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
 		op.TypeHeartbeatsRequested, client.TypeDelayed, journal.TypeObstacleFound, op.TypeLateNo, op.TypeInstanceReported, op.TypeCallerRevoked,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, leftover.TypeCleared, request.TypeDrafted,

@@ -27,7 +27,7 @@ func decode[T any](t *tally, e *eventstore.Recorded, typ string) (v T, ok bool) 
 	return v, true
 }
 
-// featureEvent checks a record of a feature that older versions can't read.
+// featureEvent checks a record of a feature, and notes a format that is too high for this version.
 func (w *opsAuditor) featureEvent(e *eventstore.Recorded) {
 	if w.follow(e) {
 		if used, ok := decode[feature.Used](w.tally, e, feature.TypeUsed); ok && !used.IsKnown() {

@@ -254,12 +254,16 @@ func withoutData(e *eventstore.Recorded) eventstore.Recorded {
 	return c
 }
 
-// storeEvent notes that the ledger was moved to another store.
+// storeEvent checks a raise of the format, or notes that the ledger was moved to another store.
 func (a *auditor) storeEvent(e *eventstore.Recorded) {
-	if a.storeChain.check(a.main, e) {
-		if _, ok := decode[op.StoreClosed](a.main, e, op.TypeStoreClosed); ok {
-			a.main.notes[notedClosed]++
-		}
+	if !a.storeChain.check(a.main, e) {
+		return
+	}
+
+	if e.Type == op.TypeNewerWritRequired { // no seal covers this stream, so only featureEvent may excuse findings
+		decode[op.NewerWritRequired](a.main, e, op.TypeNewerWritRequired)
+	} else if _, ok := decode[op.StoreClosed](a.main, e, op.TypeStoreClosed); ok {
+		a.main.notes[notedClosed]++
 	}
 }
 

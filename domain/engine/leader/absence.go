@@ -15,6 +15,8 @@ const (
 	ByStoreCopy      = "store-copy"
 )
 
+func isCommand(instance string) bool { return instance == ByAcceptRollback || instance == ByStoreCopy }
+
 // CheckAbsent returns an error if a service leads on a shared ledger. It is for commands that would supersede that leader. If the
 // last leader hasn't resigned, it calls onWait with that leader's name, requests heartbeats, and listens for up to a lease.
 func CheckAbsent(
@@ -25,8 +27,7 @@ func CheckAbsent(
 		return fmt.Errorf("find the leader: %w", err)
 	}
 
-	isCommand := first.instance == ByAcceptRollback || first.instance == ByStoreCopy
-	if lease == 0 || first.epoch == 0 || first.resigned || isCommand {
+	if lease == 0 || first.epoch == 0 || first.resigned || isCommand(first.instance) {
 		return nil
 	}
 

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 )
 
-// ElectorConfig configures an Elector. Only OnLead and GivesWay are optional.
+// ElectorConfig configures an Elector. Only RaiseFormat, OnLead and GivesWay are optional.
 type ElectorConfig struct {
 	Identity   journal.Identity
 	Store      eventstore.Store
@@ -28,6 +28,9 @@ type ElectorConfig struct {
 	AppendTimeout time.Duration
 	// CheckEvery is the time between two leadership checks without a lease, and between two tries of OnLead.
 	CheckEvery time.Duration
+	// RaiseFormat gives the ledger this program's format. It must end with [journal.RequireFormat], and may be repeated. It is
+	// called before OnLead, if the ledger had a lower format before the takeover.
+	RaiseFormat func(context.Context) error
 	// OnLead is called after each takeover until it succeeds. Nothing is recovered or launched before.
 	OnLead func(context.Context) error
 	// BeforeTerm is called right before a new term becomes visible.
@@ -64,7 +67,7 @@ func NewElector(stopping, running context.Context, cfg ElectorConfig) *Elector {
 	}
 }
 
-var errOldLedger = errors.New("the ledger is an old copy")
+var errMustNotLead = errors.New("this instance must not lead on this ledger")
 
 // Run takes over and steps down as often as needed, until the engine stops. The duties run during each term.
 func (e *Elector) Run(duties ...func(*Term)) {
@@ -96,12 +99,14 @@ func (e *Elector) Run(duties ...func(*Term)) {
 // there.
 func (e *Elector) takeOver(seen uint64) *Term {
 	for pause := e.cfg.Intervals.AppendRetry; ; pause = min(2*pause, e.cfg.Intervals.AppendRetryMax) {
-		lead, err := e.tryTakeOver(seen)
+		lead, mustRaise, err := e.tryTakeOver(seen)
 		var overtaken *SupersededError
 		switch {
+		case err == nil && mustRaise:
+			return e.raiseAndBeginTerm(lead)
 		case err == nil:
 			return e.beginTerm(lead)
-		case errors.Is(err, errOldLedger):
+		case errors.Is(err, errMustNotLead):
 			return nil
 		case errors.As(err, &overtaken):
 			if overtaken.Instance != e.cfg.Identity.Instance {
@@ -121,30 +126,48 @@ func (e *Elector) takeOver(seen uint64) *Term {
 	}
 }
 
-func (e *Elector) tryTakeOver(seen uint64) (*Lead, error) {
+// tryTakeOver also reports whether the format has yet to be raised.
+func (e *Elector) tryTakeOver(seen uint64) (_ *Lead, mustRaise bool, _ error) {
 	// Before our first append, which must not hide missing events, nor be dated by a wrong clock.
-	if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil {
-		return nil, err
-	}
-	if e.mustNotLead() {
-		return nil, errOldLedger
+	if err := e.checkLedger(); err != nil {
+		return nil, false, err
 	}
 	if err := e.checkClock(); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 
 	ctx, cancel := context.WithTimeout(e.stopping, e.cfg.AppendTimeout)
 	defer cancel()
-	if e.cfg.Lease == 0 {
-		return TakeOver(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock)
+
+	// Before the takeover, because a raise is only complete with a takeover that follows it.
+	mustRaise, err := e.mustRaise(ctx)
+	if err != nil {
+		return nil, false, err
 	}
-	return takeOverFrom(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock, seen)
+
+	if e.cfg.Lease == 0 {
+		lead, err := TakeOver(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock)
+		return lead, mustRaise, err
+	}
+	lead, err := takeOverFrom(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock, seen)
+	return lead, mustRaise, err
 }
 
-// mustNotLead reports whether the ledger is an old copy, or its store was closed. It wakes callers that wait for
-// a term.
+// checkLedger returns an error unless this instance may lead on the ledger.
+func (e *Elector) checkLedger() error {
+	if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil {
+		return err
+	}
+	if e.mustNotLead() {
+		return errMustNotLead
+	}
+	return nil
+}
+
+// mustNotLead reports whether the ledger is an old copy, has a newer format, or has left its store. It wakes callers that
+// wait for a term.
 func (e *Elector) mustNotLead() bool {
-	if !e.cfg.Suspension.Any(OldLedger) {
+	if !e.cfg.Suspension.barsLedger() {
 		return false
 	}
 

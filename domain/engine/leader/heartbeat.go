@@ -57,7 +57,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 		}
 
 		switch {
-		case errors.Is(err, errOldLedger), e.stopping.Err() != nil:
+		case errors.Is(err, errMustNotLead), e.stopping.Err() != nil:
 			return 0, false
 		case err != nil:
 			e.cfg.Log.Warn("it isn't known whether another instance leads; this one stands by", "err", err)

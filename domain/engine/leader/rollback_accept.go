@@ -24,14 +24,14 @@ type Provenance struct {
 }
 
 // ReadProvenance reads a ledger's provenance. It fails with a *ClosedError if the ledger has moved to another
-// store.
+// store, and with an *eventstore.NewerFormatError if its format is too high.
 func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, error) {
-	closed, err := readClosed(ctx, store)
+	state, err := journal.ReadStoreState(ctx, store)
 	if err != nil {
 		return Provenance{}, err
 	}
-	if closed != nil {
-		return Provenance{}, closed
+	if state.Closed != nil {
+		return Provenance{}, &ClosedError{*state.Closed}
 	}
 
 	p := Provenance{Audience: string(store.LedgerID()), Accepted: make(map[string]eventstore.Position)}
@@ -117,24 +117,6 @@ func CloseStore(ctx context.Context, store eventstore.Store, c op.StoreClosed) e
 		return fmt.Errorf("close the store: %w", err)
 	}
 	return nil
-}
-
-// readClosed returns nil if the store is open.
-func readClosed(ctx context.Context, store eventstore.Reader) (*ClosedError, error) {
-	head, err := store.Head(ctx, op.StoreStream)
-	if errors.Is(err, eventstore.ErrStreamNotFound) {
-		return nil, nil //nolint:nilnil // it is open
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read stream %s: %w", op.StoreStream, err)
-	}
-
-	var c op.StoreClosed
-	if err := op.Unmarshal(head.Data, &c); err != nil || head.Type != op.TypeStoreClosed {
-		return nil, fmt.Errorf("stream %s at revision %d: %q can't be read: %w",
-			op.StoreStream, head.Revision, journal.FitText(head.Type), err)
-	}
-	return &ClosedError{c}, nil
 }
 
 // Vacate ends the present term and leaves the ledger without a leader, so that the next instance needn't wait for the lease.

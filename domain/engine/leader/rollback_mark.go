@@ -36,7 +36,7 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 
-	if err := d.suspendIfOld(ctx, d.compareOnce); !d.cfg.Suspension.Any(OldLedger) {
+	if err := d.suspendIfOld(ctx, d.compareOnce); !d.cfg.Suspension.barsLedger() {
 		return err
 	}
 	return nil
@@ -55,6 +55,9 @@ func (d *Detector) suspendIfOld(ctx context.Context, compare func(context.Contex
 
 	if closed, ok := errors.AsType[*ClosedError](err); ok {
 		d.cfg.Suspension.Suspend(OldLedger, closed)
+	}
+	if newer, ok := errors.AsType[*eventstore.NewerFormatError](err); ok {
+		d.cfg.Suspension.Suspend(NewerFormat, newer)
 	}
 	if old, ok := errors.AsType[*oldLedgerError](err); ok {
 		d.cfg.Suspension.Suspend(OldLedger, old)
@@ -173,13 +176,13 @@ func (d *Detector) advance(found ledgerEnd) {
 	}
 }
 
-// PassedMark reports whether the ledger was compared with its mark, and isn't known to be an old copy.
+// PassedMark reports whether the ledger was compared with its mark, and isn't known to be an old copy or too new.
 func (d *Detector) PassedMark() bool {
 	d.mu.Lock()
 	compared := d.compared || d.cfg.HighWater == nil
 	d.mu.Unlock()
 
-	return compared && !d.cfg.Suspension.Any(OldLedger)
+	return compared && !d.cfg.Suspension.barsLedger()
 }
 
 // CheckMark returns an error if a ledger's high-water mark shows that it may be an old copy. It is for commands: a service has

@@ -10,9 +10,6 @@ import (
 
 // Heartbeats stay in the ledger for good, so a leader only sends as many as a standby has requested. A request names a
 // count instead of a time. So no clocks need to agree, and all standbys share one request.
-//
-// Versions up to commit 06f65b9e neither make nor read requests. As leaders, they always send heartbeats. As standbys, they hear none
-// and take over, which is harmless.
 
 const (
 	// heartbeatsPerRequest is also the most that a leader sends after its last standby has gone.
@@ -51,11 +48,8 @@ func (e *Elector) requestHeartbeats(last heartbeat) (requested bool, _ error) {
 	}
 
 	// No instance may lead on an old copy, and nothing may be appended to a store that the ledger has left.
-	if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil {
+	if err := e.checkLedger(); err != nil {
 		return false, err
-	}
-	if e.mustNotLead() {
-		return false, errOldLedger
 	}
 
 	// The detector must not see this append. A standby's clock is unchecked, and a time in the future would stop its launches.

@@ -15,9 +15,10 @@ type Cause uint8
 const (
 	// These last until people restart the service:
 
-	OtherCopy Cause = iota + 1 // the host remembers an attempt that the ledger lacks
-	OldLedger                  // the ledger is an old copy, or was moved
-	Usurped                    // another instance uses a store that should be ours alone
+	OtherCopy   Cause = iota + 1 // the host remembers an attempt that the ledger lacks
+	OldLedger                    // the ledger is an old copy, or was moved
+	NewerFormat                  // a newer program has raised the ledger's format
+	Usurped                      // another instance uses a store that should be ours alone
 
 	// These can pass:
 
@@ -142,6 +143,9 @@ func (s *Suspension) Any(causes ...Cause) bool {
 func (s *Suspension) MayBeOldCopy() bool {
 	return s.Any(OldLedger, OtherCopy, Usurped, MaybeOtherCopy, HostNotAsked)
 }
+
+// barsLedger reports whether this instance must neither lead nor report itself on this ledger.
+func (s *Suspension) barsLedger() bool { return s.Any(OldLedger, NewerFormat) }
 
 // changed is closed when the next reason comes up. Call it before you check for one.
 func (s *Suspension) changed() <-chan struct{} {

@@ -29,8 +29,9 @@ func (p *replay) followStarts(rec *eventstore.Recorded) {
 	isTakeover := rec.Type == op.TypeTookOver && op.Unmarshal(rec.Data, &e) == nil
 	byCommand := e.Instance == "accept-rollback" || e.Instance == "store-copy" || rec.Stream == op.LedgerStream
 	byStandby := rec.Type == op.TypeHeartbeatsRequested || rec.Stream == op.InstancesStream
-	byRevocation := rec.Stream == op.RevocationsStream || rec.Stream == feature.Stream // the first replaced secret records a feature
-	if byCommand || byStandby || byRevocation {                                        // these need no leader, and would hide the gap before a start
+	byRevocation := rec.Stream == op.RevocationsStream
+	ofFormat := rec.Stream == feature.Stream || rec.Type == op.TypeNewerWritRequired
+	if byCommand || byStandby || byRevocation || ofFormat { // these need no leader, and would hide the gap before a start
 		return
 	}
 	if isTakeover && !e.At.Before(p.From) {

@@ -260,7 +260,7 @@ func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	}
 	expectQuietStart := func() {
 		t.Helper()
-		if log, _, _ := strings.Cut(s.log.String(), "path=/v1/status"); strings.Contains(log, "level=WARN") || strings.Contains(log, "older versions") {
+		if log, _, _ := strings.Cut(s.log.String(), "path=/v1/status"); strings.Contains(log, "level=WARN") {
 			t.Errorf("a new stack logs a warning:\n%s", log)
 		}
 		expect(s.log.String(), "docker compose exec writ writ token create ")

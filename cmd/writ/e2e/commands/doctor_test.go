@@ -179,7 +179,7 @@ func TestDoctorCommandsSetUpHost(t *testing.T) {
 		"api", "version", "certificate", "certificate", "quorum", "node pve1",
 		"clock of pve1", "tasks of pve1", "node pve2", "clock of pve2", "tasks of pve2",
 		"credentials", "service user", "attempt roles", "privileges", "least privilege", "guests", "backups", "user.cfg",
-		"policy", "keys", "ledger", "policy in force", "older versions", "high-water mark", "disk", "fsync",
+		"policy", "keys", "ledger", "policy in force", "ledger format", "high-water mark", "disk", "fsync",
 	}
 	if !slices.Equal(checks, want) {
 		t.Errorf("checks: got %q, want %q", checks, want)

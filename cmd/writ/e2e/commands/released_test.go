@@ -10,14 +10,11 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -29,7 +26,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -342,103 +338,4 @@ func unpack(archive, dir string) error {
 			return err
 		}
 	}
-}
-
-// firstRelease is the commit of the first release. The next one also has requests, and the third the recycle bin.
-const (
-	firstRelease = "4a22cd2"
-	nextRelease  = "b937523"
-	thirdRelease = "7bebeb9"
-
-	beforeAdvice     = "a67e5631" // its resolutions have no evidence
-	beforePromptLook = "2ea8fb58" // only people end an op with an unknown effect
-	beforeFallback   = "7941765a" // it trusts a prompt look after a rollback, and only uses one node of the cluster
-)
-
-// TestUpgrade runs testdata/upgrade/*.txtar: what docs/upgrade.md promises, with the program of
-// the first release as writ-released. The scripts in its folder each also run with the next one.
-// Those in the folder third run with the third, and those in newest with whichever release is the newest. There are the commands of
-// TestServiceScript, and order of TestClassScript.
-func TestUpgrade(t *testing.T) {
-	t.Parallel()
-	slowtest.OnlyInLongRun(t)
-	must(t, requireTools("ssh-keygen"))
-
-	patternsOf := map[string][]string{
-		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
-		beforeAdvice: {"fourteenth/*"}, beforePromptLook: {"fifteenth/*"}, beforeFallback: {"sixteenth/*"},
-	}
-	_, newest, _ := strings.Cut(afterLastRelease, "after commit ")
-	patternsOf[newest] = append(patternsOf[newest], "newest/*")
-
-	for release, patterns := range patternsOf {
-		t.Run(release, func(t *testing.T) {
-			t.Parallel()
-			released := buildRelease(t, release)
-			var scripts []string
-			for _, pattern := range patterns {
-				found, err := filepath.Glob(filepath.Join("testdata", "upgrade", filepath.FromSlash(pattern)+".txtar"))
-				if err != nil || len(found) == 0 {
-					t.Fatalf("no scripts match %s: %v", pattern, err)
-				}
-				scripts = append(scripts, found...)
-			}
-			commands := serviceCommands()
-			commands["order"] = scriptOrder
-			testscript.Run(t, testscript.Params{
-				Files: scripts,
-				Setup: func(env *testscript.Env) error {
-					startCheaply(env)
-					allowServices(env)
-					env.Setenv("PATH", released+string(filepath.ListSeparator)+env.Getenv("PATH"))
-					return nil
-				},
-				Condition: func(cond string) (bool, error) {
-					if cond != "requests" {
-						return false, fmt.Errorf("unknown condition %q", cond)
-					}
-					return release != firstRelease, nil
-				},
-				UpdateScripts:       golden.Updating(),
-				RequireExplicitExec: true,
-				RequireUniqueNames:  true,
-				Cmds:                commands,
-			})
-		})
-	}
-}
-
-// buildRelease returns a folder with the program of a release, as writ-released.
-func buildRelease(t *testing.T, commit string) string {
-	t.Helper()
-	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Fatalf("this clone doesn't reach back to commit %s (%v): run git fetch --unshallow", commit, err)
-	}
-	dir := t.TempDir()
-	source, archive := filepath.Join(dir, "source"), filepath.Join(dir, "source.tar.gz")
-	output := func(in string, name string, args ...string) string {
-		t.Helper()
-		cmd := exec.Command(name, args...)
-		cmd.Dir = in
-		out, err := cmd.Output()
-		if err != nil {
-			var failed *exec.ExitError
-			if errors.As(err, &failed) {
-				out = failed.Stderr
-			}
-			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-		}
-		return strings.TrimSpace(string(out))
-	}
-	output(output(".", "git", "rev-parse", "--show-toplevel"), "git", "archive", "--format=tar.gz", "--output="+archive, commit)
-	must(t, errors.Join(os.Mkdir(source, 0o700), unpack(archive, source)))
-	program := filepath.Join(dir, "writ")
-	output(source, "go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/writ")
-	text := fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\"\n", program)
-	if commit == firstRelease { // it refuses variables that it does not know
-		text = strings.Replace(text, "exec", "unset WRIT_HOST_PROXMOX_ROLE_PREFIX\nexec", 1)
-	}
-	bin := filepath.Join(dir, "bin")
-	must(t, errors.Join(os.Mkdir(bin, 0o700), os.WriteFile(filepath.Join(bin, "writ-released"), []byte(text), 0o700)))
-	return bin
 }

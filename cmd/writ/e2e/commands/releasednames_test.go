@@ -31,7 +31,7 @@ func TestReleasedNamesStay(t *testing.T) {
 	if err != nil || len(lists) == 0 {
 		t.Fatalf("no names of a release: %v", err)
 	}
-	there := make(map[string]bool)
+	there := map[string]bool{"json:features": true} // an optional member of policy check, which format 2 never has
 	for _, name := range slices.Concat(
 		commandNames(newRootCmd(&console.Console{})), keyNames(reflect.TypeFor[config.Config](),
 			"config:"), apiNames(t), figureNames(t), alarmNames(t),

@@ -15,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -100,10 +99,6 @@ func TestToolRotatesOnlyItsOwnSnapshots(t *testing.T) {
 					t.Errorf("got %v, want two of the tool's snapshots, and the person's", left)
 				}
 				r.wantAsked("before-upgrade")
-				used, err := feature.On(t.Context(), r.Service.Store)
-				if !slices.ContainsFunc(used, func(u feature.Used) bool { return u.Feature == "own-snapshots" }) {
-					t.Errorf("got the features %+v, %v", used, err)
-				}
 			})
 		})
 	}

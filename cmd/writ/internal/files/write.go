@@ -22,6 +22,19 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 // Replace creates or replaces a file, and keeps its mode and owner.
 func Replace(path string, data []byte) error { return replace(path, data, nil) }
 
+// CheckReplace returns an error if Replace would fail. It leaves the file as it is.
+func CheckReplace(path string) error {
+	if err := checkReplaceable(path); err != nil {
+		return err
+	}
+
+	f, err := os.CreateTemp(filepath.Dir(path), ".writ-*")
+	if err != nil {
+		return WriteError(path, err)
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
+
 // ReplaceWithMode is like Replace, but sets the mode.
 func ReplaceWithMode(path string, data []byte, mode fs.FileMode) error {
 	return replace(path, data, func(f *os.File) error { return durable.SetMode(f, mode) })

@@ -12,8 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/feature"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/restore"
@@ -195,10 +193,7 @@ func publish(ctx context.Context, c *config.Config, file string, all []op.Caller
 // record appends revocations to a ledger in a database.
 func record(ctx context.Context, c *config.Config, all []op.CallerRevoked, now time.Time) error {
 	return inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
-		who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: c.Instance}
-		noting := feature.NewStore(store, who, func() time.Time { return now }, func(*feature.Feature) {})
-
-		if err := appendAll(ctx, noting, stamped(c, all, now)); err != nil {
+		if err := appendAll(ctx, store, stamped(c, all, now)); err != nil {
 			return err
 		}
 		return journal.ConfirmOpen(ctx, store)

@@ -83,7 +83,7 @@ type Database interface {
 // OpenDatabase connects to a database. Only tests replace it.
 var OpenDatabase = func(ctx context.Context, o esdb.Options) (Database, error) { return esdb.Open(ctx, o) }
 
-// Open opens the configured ledger. It rejects the target of an unfinished move.
+// Open opens the configured ledger. It rejects a newer format, and the target of an unfinished move.
 func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, error) {
 	return open(ctx, c, log, false)
 }
@@ -102,6 +102,10 @@ func open(ctx context.Context, c *config.Config, log *slog.Logger, unfinished bo
 	store, err := OpenDatabase(ctx, o)
 	if err != nil {
 		return nil, fmt.Errorf("store.eventstoredb: %w", err)
+	}
+
+	if err := checkFormat(ctx, store); err != nil { // an embedded store has its format in the marker
+		return nil, errors.Join(fmt.Errorf("store.eventstoredb: %w", err), store.Close())
 	}
 	return &Ledger{Store: store, StoreName: store.Name(), close: store.Close, Health: store.Health}, nil
 }
@@ -142,7 +146,7 @@ func Await(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, er
 	}
 	for waited := time.Duration(0); ; waited += databaseRetryInterval {
 		l, err := Open(ctx, c, log)
-		if err == nil || IsUnfinished(err) || waited >= databaseTimeout {
+		if err == nil || IsUnfinished(err) || IsNewer(err) || waited >= databaseTimeout {
 			return l, err
 		}
 		log.Warn("the database can't be used yet, trying again", "err", err)

@@ -38,6 +38,15 @@ func Move(
 		}
 	}
 
+	// The source's raise ends with Vacate below. The target's comes before the copy, because an older program may have created the
+	// target, and because its high-water mark must name an event that the source has too.
+	if err := source.RaiseFormat(ctx, who); err != nil {
+		return eventstore.CopyReport{}, err
+	}
+	if err := target.raiseTarget(ctx, who); err != nil {
+		return eventstore.CopyReport{}, err
+	}
+
 	first, err := copyEvents(ctx, source, target, progress)
 	if err != nil {
 		return first, err
@@ -93,7 +102,7 @@ func isOpen(ctx context.Context, source *Ledger, target string) (bool, error) {
 func copyEvents(ctx context.Context, source, target *Ledger, progress func(eventstore.CopyProgress)) (eventstore.CopyReport, error) {
 	report, err := eventstore.Copy(ctx, source, target, eventstore.CopyOptions{
 		Chain: func(s eventstore.StreamID) func(eventstore.Recorded) error { return CheckChain(source.LedgerID(), s) },
-		Leave: []eventstore.StreamID{op.StoreStream}, Progress: progress,
+		Leave: []eventstore.StreamID{op.StoreStream}, Own: []string{op.TypeNewerWritRequired}, Progress: progress,
 	})
 	if _, differs := errors.AsType[*eventstore.DifferentError](err); !differs {
 		return report, err

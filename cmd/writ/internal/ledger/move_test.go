@@ -29,7 +29,7 @@ func TestMoveSupersedesInstanceThatTookOverDuringTheCopy(t *testing.T) {
 	// The copy is complete when the source is closed, so this is the standby's last chance.
 	closing := storetest.NewFaulty(source)
 	closing.Before = func(call storetest.AppendCall) {
-		if call.Stream == op.StoreStream {
+		if call.Events[0].Type == op.TypeStoreClosed {
 			takeOver()
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
-	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -74,8 +73,16 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 	}
 
 	who := journal.Identity{Site: gate.Site{Agent: c.Agent}, Instance: leader.ByAcceptRollback}
-	store := feature.NewStore(l, who, clock.System{}.Now, func(*feature.Feature) {})
-	if err := since.Record(ctx, store, clock.System{}, who); err != nil {
+	if err := l.RaiseFormat(ctx, who); err != nil {
+		return "", err
+	}
+	if l.Embedded == nil { // this completes the raise
+		if _, err := leader.TakeOver(ctx, l, who, clock.System{}); err != nil {
+			return "", err
+		}
+	}
+
+	if err := since.Record(ctx, l, clock.System{}, who); err != nil {
 		return "", err
 	}
 
@@ -84,7 +91,7 @@ func AcceptRollback(ctx context.Context, l *Ledger, c *config.Config, reason str
 		if err != nil {
 			return "", err
 		}
-		policies := engine.NewPolicyBook(store, journal.Identity{Site: who.Site, Instance: c.Instance}, clock.System{})
+		policies := engine.NewPolicyBook(l, journal.Identity{Site: who.Site, Instance: c.Instance}, clock.System{})
 		if _, err := policies.Enforce(ctx, file.Document, file.Source); err != nil {
 			return "", err
 		}

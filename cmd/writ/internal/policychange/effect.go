@@ -34,8 +34,6 @@ type Effect struct {
 
 	// Stranded are the requests that will expire before their guest's new day.
 	Stranded []requests.OpRequest `json:"-"`
-	// RunningPolicy is the running service's policy. Only EffectOfReload sets it.
-	RunningPolicy gate.PolicyDocument `json:"-"`
 
 	path   string
 	edits  []string // of the draft

@@ -36,10 +36,7 @@ func EffectOfReload(ctx context.Context, conf *config.Config, now time.Time) Eff
 		return Effect{}
 	}
 	c.service = service
-
-	e := c.Effect(ctx, now)
-	e.RunningPolicy = inForce.Document()
-	return e
+	return c.Effect(ctx, now)
 }
 
 // readInForce returns the policy in force, or nil if none is on record, and the client of the service, if that is running. It tries

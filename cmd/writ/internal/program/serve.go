@@ -79,6 +79,12 @@ func startService(
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	if f.addressFile != "" { // now, because a start that fails must not have raised the ledger's format
+		if err := files.CheckReplace(f.addressFile); err != nil {
+			return nil, nil, nil, fmt.Errorf("--address-file: %w", err)
+		}
+	}
+
 	log := service.NewLogger(conf.Log.Level, conf.Log.Format, c.Err)
 	s, err := service.Start(ctx, service.Options{Config: conf, Log: log, Version: version})
 	if console.FileForbidden(err) {

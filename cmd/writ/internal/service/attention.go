@@ -47,7 +47,7 @@ func (l look) sources() []attention.Source {
 		{About: "the cluster's nodes and writ's rights", Read: l.checkup, NeedsHost: true},
 		{About: "the traces of keeps, voids and freezes", Read: l.vetoes, NeedsHost: true},
 		{About: "the size of the host's user.cfg", Read: s.userConfig.attention},
-		{About: "the ledger's version", Read: l.features},
+		{About: "the ledger's version", Read: l.newerFormat},
 		{About: "the other instances", Read: l.otherInstances},
 		{About: "background work", Read: l.backgroundWork},
 		{About: "the views", Read: s.views.attention},

@@ -38,23 +38,20 @@ func (s *Service) identity() journal.Identity {
 	return journal.Identity{Site: site, Instance: c.Instance}
 }
 
-// leadershipTimeout is how long the service waits for leadership at startup.
-const leadershipTimeout = 10 * time.Second
-
 // An enginePart runs and recovers operations while this instance leads.
 type enginePart struct{ service *Service }
 
 var (
 	_ drainer = enginePart{}
 	_ closer  = enginePart{}
+	_ holder  = enginePart{}
 )
 
 func (p enginePart) start(ctx context.Context, _ *workers) error {
 	s := p.service
 	who := s.identity()
 	s.Audience = who.Site.Audience()
-	s.features = p.openFeatures(ctx, who)
-	s.policies = engine.NewPolicyBook(s.features, who, clock.System{})
+	s.policies = engine.NewPolicyBook(s.Store, who, clock.System{})
 	s.pastPolicies = engine.NewPolicyHistory(s.Store)
 
 	// Only the leader may put a policy in force, and only once this copy of the ledger is known to
@@ -72,12 +69,12 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 	}
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
 
-	s.standingOrders = standing.NewBook(s.metrics.Store(s.features), clock.System{})
+	s.standingOrders = standing.NewBook(s.metrics.Store(s.Store), clock.System{})
 	s.Host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
 		return status.New(s.views.of(status.View{})).FailedRemovals(ctx, s.Store, vmid)
 	}
 
-	store := s.metrics.Store(s.features)
+	store := s.metrics.Store(s.Store)
 	var tracer engine.Tracer
 	if s.tracer != nil {
 		store, tracer = s.tracer.Store(store), s.tracer
@@ -100,27 +97,16 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		Started:           s.Host.Started,
 		FindBackup:        s.Host.FindBackup,
 		RollbackDetection: rollbackChecks{s}.detection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
+		Elect: s.election.begun, RaiseFormat: func(ctx context.Context) error { return s.Store.RaiseFormat(ctx, who) },
 		MakesTokens: s.Host.Mode() == access.ModeAttempt,
 		GivesWay:    s.instances.givesWay,
 		Timing:      pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})
-	if err != nil {
-		return err
-	}
-
-	// Most instances become the leader at once. Wait for that, so that they are ready by the time they
-	// say that they are listening. A standby starts anyway, and logs why it isn't the leader.
-	waiting, cancel := context.WithTimeout(ctx, leadershipTimeout)
-	defer cancel()
-	switch err := s.Engine.AwaitLeadership(waiting); {
-	case err == nil:
-	case s.opts.Config.Store.Remote() && s.Engine.Suspended() == nil: // on a database, a standby is normal
-		s.opts.Log.Info("this instance is not the leader yet")
-	default:
-		s.opts.Log.Warn("this instance is not the leader yet", "err", err)
-	}
-	return nil
+	return err
 }
+
+// holdsBack keeps later parts from working and from answering callers, until the first try to lead has ended.
+func (p enginePart) holdsBack() <-chan struct{} { return p.service.election.tried }
 
 // drain launches nothing more, and lets running operations finish.
 func (p enginePart) drain() func(context.Context) error {

@@ -61,10 +61,11 @@ func (s *Service) Projections() (all []projections.Projection) {
 
 // Helpers of both test packages.
 var (
-	AnswerOf    = answerOf
-	EntriesOf   = entriesOf
-	Scrape      = scrape
-	WantEntries = wantEntries
+	AnswerOf     = answerOf
+	EntriesOf    = entriesOf
+	Scrape       = scrape
+	SignInAndOut = signInAndOut
+	WantEntries  = wantEntries
 )
 
 // StartWrapped is Start with a wrapper around the ledger, which may be nil, and with other stores for the views.

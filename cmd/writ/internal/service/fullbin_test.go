@@ -160,7 +160,8 @@ func (s *binSite) startInBubble() {
 	s.tb.Cleanup(func() { s.must(v.Stop(canceledContext())); v.Host.Close() })
 	v.provenance, err = leader.ReadProvenance(s.tb.Context(), v.Store)
 	s.must(err)
-	s.must(v.started.start(s.tb.Context(), viewsInMemory{&v.views}, enginePart{v}, requestsPart{v}, standingPart{v}, outsideWatch{v}))
+	s.must(v.started.start(s.tb.Context(), viewsInMemory{&v.views}, enginePart{v}, requestsPart{v}, standingPart{v}, outsideWatch{v},
+		&v.election))
 	s.service = v
 	<-v.Ready()
 }

@@ -28,16 +28,31 @@ type closer interface {
 	close() error
 }
 
+// A holder keeps the workers of all later parts waiting until a channel is closed. If those parts stop first, their workers run with
+// a context that has ended.
+type holder interface {
+	holdsBack() <-chan struct{}
+}
+
 // workers are the goroutines of one part.
 type workers struct {
 	ctx     context.Context //nolint:containedctx // it lasts as long as the part
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	held    <-chan struct{} // see holder; nil if no earlier part is one
 }
 
 // run calls f in the background. Its context ends when the part stops.
 func (w *workers) run(f func(ctx context.Context)) {
-	w.running.Go(func() { f(w.ctx) })
+	w.running.Go(func() {
+		if w.held != nil {
+			select {
+			case <-w.held:
+			case <-w.ctx.Done():
+			}
+		}
+		f(w.ctx)
+	})
 }
 
 // every calls f after each interval, until the part stops.
@@ -60,12 +75,17 @@ type startedPart struct {
 // start starts parts one after another, until one fails. stop must be called in any case. It also stops the failed part, so
 // drain and close must cope with an unfinished start.
 func (q *sequence) start(ctx context.Context, parts ...part) error {
+	var held <-chan struct{}
 	for _, p := range parts {
-		w := new(workers)
+		w := &workers{held: held}
 		w.ctx, w.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		*q = append(*q, startedPart{p, w})
 		if err := p.start(ctx, w); err != nil {
 			return err
+		}
+
+		if h, ok := p.(holder); ok {
+			held = h.holdsBack()
 		}
 	}
 	return nil

@@ -140,13 +140,15 @@ const policyEvery = 5 * time.Second
 // A policyWatch keeps the gateway's policy up to date, so that a standby has it when the database fails.
 type policyWatch struct{ service *Service }
 
-func (p policyWatch) start(ctx context.Context, w *workers) error {
+func (p policyWatch) start(_ context.Context, w *workers) error {
 	s := p.service
 	if c := s.opts.Config; c.Serve.ProxmoxListen == "" || !c.Store.Remote() {
 		return nil
 	}
-	s.gateway.lastPolicy(ctx)
-	w.every(policyEvery, func(ctx context.Context) { s.gateway.lastPolicy(ctx) })
+
+	refresh := func(ctx context.Context) { s.gateway.lastPolicy(ctx) }
+	w.run(refresh) // as a worker, because only the election shows whether the ledger is an old copy
+	w.every(policyEvery, refresh)
 	return nil
 }
 

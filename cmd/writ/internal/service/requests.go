@@ -29,7 +29,7 @@ func (p requestsPart) start(_ context.Context, w *workers) error {
 	s.clients = client.NewBook(s.identity(), s.metrics.Store(s.Store), clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch })
 	s.clients.Patience = s.opts.Patience
 
-	s.Desk = request.NewDesk(s.identity(), s.metrics.Store(s.features), clock.System{}, sharedPolicy{s}, s.promptEngine(), s.Host,
+	s.Desk = request.NewDesk(s.identity(), s.metrics.Store(s.Store), clock.System{}, sharedPolicy{s}, s.promptEngine(), s.Host,
 		s.deskViews(), s.standingOrders, deskService{s, alive}, request.Options{
 			Bin: s.hasBin(), Go: w.running.Go, MaxPause: maxPause,
 			PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,

@@ -81,7 +81,6 @@ type Service struct {
 	provenance     leader.Provenance
 	rollbacks      request.Rollbacks
 	forks          []journal.Fork
-	features       eventstore.Store // the ledger, for what older versions may not be able to read
 	subscribed     eventstore.Store // the ledger, for other programs that follow it
 	policies       *engine.PolicyBook
 	pastPolicies   *engine.PolicyHistory
@@ -91,6 +90,7 @@ type Service struct {
 
 	// Parts and state that other parts read.
 	views            views
+	election         election
 	gateway          gatewayServer
 	notifier         notifier
 	watch            attentionWatch
@@ -146,6 +146,8 @@ func (s *Service) parts() []part {
 		&httpServer{service: s}, // the HTTP interface and the web page
 		&s.instances,            // reports this instance to the others, and follows their reports
 		&s.watch,                // turns what needs attention into notices
+
+		&s.election, // tries to lead, once nothing else can fail
 	}
 }
 
@@ -156,14 +158,14 @@ func newService(o Options) *Service {
 	s.views.service, s.gateway.service, s.notifier.service, s.watch.service, s.userConfig.service = s, s, s, s, s
 	s.hostHealth.service, s.hostToken.service, s.nodeCertificates.service, s.releases.service, s.vetoes.service = s, s, s, s, s
 	s.revocations.service, s.instances.service = s, s
+	s.election = election{service: s, begun: make(chan struct{}), tried: make(chan struct{})}
 	s.background.began = clock.System{}.Now()
 	s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
 	s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})
 	return s
 }
 
-// failedStartGrace is how long a service whose start has failed may take to stop. It may already lead. If it had no time to resign,
-// the next start would wait for a whole lease.
+// failedStartGrace is how long a service whose start has failed may take to stop.
 const failedStartGrace = 3 * time.Second
 
 // Start starts a service. After an error nothing keeps running.

@@ -57,6 +57,12 @@ func (b *browser) want(s *Service, method, path, body string, status int, says s
 	}
 }
 
+func signInAndOut(t *testing.T, s *Service, page, secret string) {
+	b := &browser{t: t, page: page}
+	b.want(s, "POST", "/v1/session", `{"secret":"`+secret+`"}`, 200, "")
+	b.want(s, "DELETE", "/v1/session", "", 204, "")
+}
+
 // A sign-in survives a restart of the service, and ends when the token is removed.
 func TestSignInEndsWithItsToken(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {

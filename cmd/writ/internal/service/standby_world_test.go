@@ -43,6 +43,16 @@ import (
 // newLeaderAndStandby starts the leader "first" and a standby, both with a recycle bin and a web page.
 func newLeaderAndStandby(t *testing.T) (w *servicetest.World, standby *service.Service) {
 	t.Helper()
+	w, second := newLeader(t)
+	standby, err := servicetest.Start(t, second)
+	sitetest.NoError(t, err)
+	t.Cleanup(func() { sitetest.Stop(t, standby) })
+	return w, standby
+}
+
+// newLeader is newLeaderAndStandby, but only returns the standby's configuration.
+func newLeader(t *testing.T) (w *servicetest.World, standby *config.Config) {
+	t.Helper()
 	w, first, second := servicetest.NewReplicas(t)
 	policy, err := os.ReadFile(first.Policy.Path)
 	sitetest.NoError(t, err)
@@ -56,10 +66,7 @@ func newLeaderAndStandby(t *testing.T) (w *servicetest.World, standby *service.S
 	}
 	w.Conf = &first
 	w.Start()
-	standby, err = servicetest.Start(t, &second)
-	sitetest.NoError(t, err)
-	t.Cleanup(func() { sitetest.Stop(t, standby) })
-	return w, standby
+	return w, &second
 }
 
 // ownParts has what describes the instance itself or the moment of the call, by route. All else must be equal.
@@ -225,7 +232,7 @@ func TestOnlyInstanceOnDatabaseAcceptsRequestRightAfterStart(t *testing.T) {
 	})
 }
 
-func TestFailedStartLetsNextOneLeadAtOnce(t *testing.T) {
+func TestFailedStartAppendsNothingAndLetsNextOneLeadAtOnce(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w, only, _ := servicetest.NewReplicas(t)
 		onBusyPort := only
@@ -233,11 +240,14 @@ func TestFailedStartLetsNextOneLeadAtOnce(t *testing.T) {
 		if _, err := servicetest.Start(t, &onBusyPort); err == nil || !strings.Contains(err.Error(), "listen") {
 			t.Fatalf("got %v, want an error about the port", err)
 		}
+		if types := typesOn(t, openLedger(t, &only)); len(types) > 0 {
+			t.Errorf("the failed start has appended %v", types)
+		}
 
 		w.Conf = &only
 		sitetest.NoError(t, w.TryStart())
-		if status := w.Service.Engine.Leadership(); status.Epoch != 2 {
-			t.Errorf("got %+v, want the second term", status)
+		if status := w.Service.Engine.Leadership(); !status.Leads {
+			t.Errorf("got %+v, want a leader", status)
 		}
 	})
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
-	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -38,16 +37,8 @@ type policySummary struct {
 	WithoutApproval []gate.PowerRule `json:"without_approval,omitempty"`
 	// AtOnce is what still takes data at once, if the policy has undo.
 	AtOnce []gate.UndoGap `json:"at_once,omitempty"`
-	// Features are the parts that older versions can't read.
-	Features []policyFeature `json:"features,omitempty"`
 	// Reload is what a reload would change, if this is the file of a running service.
 	Reload policychange.Effect `json:"reload,omitzero"`
-}
-
-type policyFeature struct {
-	Name  string `json:"name"`
-	Since string `json:"since"`
-	What  string `json:"what"`
 }
 
 type policyProblem struct {
@@ -189,9 +180,6 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 
 	s.Benign = append(s.Benign, doc.Benign...)
 	s.WithoutApproval = doc.WithoutApproval
-	for _, f := range feature.OfPolicy(doc) {
-		s.Features = append(s.Features, policyFeature{f.Name, f.Since, f.What})
-	}
 }
 
 // standingLifetime returns the maximum lifetime of a role's standing orders, or "" if it can't sign
@@ -248,24 +236,9 @@ func (s policySummary) text(w io.Writer, err error) {
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s\n", warning)
 	}
-	for i, f := range s.newFeatures() {
-		if i == 0 {
-			fmt.Fprint(w, "\nOnce it is in force, "+
-				"there is no simple way back to an older version that can't read these (docs/upgrade.md):\n")
-		}
-		fmt.Fprintf(w, "  - %s\n", f.What)
-	}
 
 	fmt.Fprint(w, "\nFor the standing orders in force, see writ policy show. For rights on the host itself, see writ doctor --bypass.\n")
 	fmt.Fprintf(w, "\n%s: no errors.\n", s.File)
-}
-
-// newFeatures leaves out the features that the running service's policy already has.
-func (s policySummary) newFeatures() []policyFeature {
-	inForce := feature.OfPolicy(s.Reload.RunningPolicy)
-	return slices.DeleteFunc(slices.Clone(s.Features), func(f policyFeature) bool {
-		return slices.ContainsFunc(inForce, func(used *feature.Feature) bool { return used.Name == f.Name })
-	})
 }
 
 // powersText lists some powers below a title, if there are any.

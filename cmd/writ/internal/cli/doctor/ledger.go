@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -24,8 +25,8 @@ import (
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -45,6 +46,10 @@ func (dr *doctor) checkLedger(ctx context.Context) {
 	store, err := ledger.Open(ctx, dr.conf, slog.New(slog.DiscardHandler))
 	if ledger.IsUnfinished(err) { // a service that answers is using another store
 		dr.diagnosis.add(Fail, "ledger", "", "%v", err)
+		return
+	}
+	if ledger.IsNewer(err) {
+		dr.diagnosis.add(Fail, formatCheck, "", "%v", err)
 		return
 	}
 	if err != nil {
@@ -71,6 +76,10 @@ func (dr *doctor) askService(ctx context.Context, cause error) {
 		return
 	}
 	dr.diagnosis.ok("ledger", "held by the service at %s", url)
+	if !dr.conf.Store.Remote() {
+		dr.checkMarker()
+	}
+
 	var failing []string
 	for _, name := range slices.Sorted(maps.Keys(ready.Checks)) {
 		if text := ready.Checks[name]; text != "ok" {
@@ -116,6 +125,7 @@ func (dr *doctor) askAboutMark(ctx context.Context) {
 
 const (
 	policyCheck = "policy in force"
+	formatCheck = "ledger format"
 	markCheck   = "high-water mark"
 	makeRoom    = "make room; with less than half of the reserve, delete backups and volumes at the host"
 	askLater    = "run writ doctor again once the service is running: only the service knows whether it can write there"
@@ -148,7 +158,7 @@ func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	}
 
 	dr.checkPolicyInForce(ctx, store)
-	dr.checkFeatures(ctx, store)
+	dr.checkFormat(ctx, store)
 	if database, ok := store.Store.(*esdb.Store); ok {
 		dr.checkOtherAccounts(ctx, database)
 		dr.checkProjections(ctx, database)
@@ -261,26 +271,35 @@ func (dr *doctor) comparePolicy(ctx context.Context, inForce op.Digest, which st
 	dr.diagnosis.add(Warn, policyCheck, remedy, "%s differs from the file%s", which, said)
 }
 
-// checkFeatures reports whether older versions can read the ledger.
-func (dr *doctor) checkFeatures(ctx context.Context, store *ledger.Ledger) {
-	const check = "older versions"
-	used, err := feature.On(ctx, store)
-	var texts []string
-	for _, u := range used {
-		texts = append(texts, fmt.Sprintf("%s, since %s", u.What, console.Time(u.At)))
+// checkFormat names the ledger's format.
+func (dr *doctor) checkFormat(ctx context.Context, store *ledger.Ledger) {
+	state, err := journal.ReadStoreState(ctx, store)
+	if err != nil {
+		dr.diagnosis.add(Fail, formatCheck, "writ audit verify", "%v", err)
+		return
 	}
-	switch newer := feature.CheckKnown(used); {
-	case newer != nil:
-		dr.diagnosis.add(Warn, check, "upgrade writ", "%v", newer)
-	case err != nil:
-		dr.diagnosis.add(Fail, check, "writ audit verify", "%v", err)
-	case len(texts) == 0:
-		// Builds between releases may not have recorded the features they used.
-		dr.diagnosis.ok(check, "can read all of the ledger, as far as was noted (docs/upgrade.md, Going back)")
-	default:
-		dr.diagnosis.ok(check,
-			"can't read all of the ledger: see docs/upgrade.md before you go back to one\n%s", strings.Join(texts, "\n"))
+
+	if store.Embedded != nil {
+		dr.checkMarker() // older versions go by the marker, which is raised first
+		return
 	}
+	dr.nameFormat(state.Format)
+}
+
+// checkMarker names the format of an embedded ledger, which needn't be open.
+func (dr *doctor) checkMarker() {
+	if format, err := pebblestore.FormatOf(dr.conf.Store.Embedded.Path); err == nil { // this user may lack the right to read it
+		dr.nameFormat(format)
+	}
+}
+
+func (dr *doctor) nameFormat(format int) {
+	if format < eventstore.Format {
+		dr.diagnosis.ok(formatCheck, "%d; this version raises it to %d when it first leads, and older versions then refuse the ledger "+
+			"(docs/upgrade.md, Going back)", format, eventstore.Format)
+		return
+	}
+	dr.diagnosis.ok(formatCheck, "%d, which this version writes", format)
 }
 
 // checkHighWaterMark checks the mark that detects old copies of the ledger.

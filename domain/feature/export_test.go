@@ -1,4 +1,0 @@
-package feature
-
-// All returns every feature.
-func All() []Feature { return features }
