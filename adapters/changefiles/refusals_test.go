@@ -123,6 +123,6 @@ func TestLinesOnlyHaveReleasedMembers(t *testing.T) {
 		}
 	}
 	if results := strings.Count(r.text(t), `"kind":"result"`); results != 10 || r.altered(t) > 0 {
-		t.Errorf("%d of 10 refusals have the result that older versions look for, and %d lines are altered", results, r.altered(t))
+		t.Errorf("%d of 10 refusals have a line with their result, and %d lines are altered", results, r.altered(t))
 	}
 }

@@ -36,7 +36,7 @@ func (g *Gateway) answerShell(w http.ResponseWriter, r *http.Request, c call.Cal
 	case policy.ShellPasses(in.Target.Node):
 		g.pass(w, r, c, nil)
 	case slices.Contains(policy.Document().MissingTopics(), class.Shell):
-		// No order is recorded, so older versions can still read the ledger.
+		// No role could approve this call, so no order is recorded.
 		g.refuse(w, r, c, call.Verdict{Why: "a shell on a node can bypass writ: open it on the node itself" + howToGrant(class.Shell)})
 	default:
 		return false

@@ -146,7 +146,7 @@ func guestInConfig(body []byte, g client.Guest) []client.Guest {
 		g.Name = text("hostname")
 	}
 
-	// The generation id is left out: older versions can't read it, and merely viewing a guest must not prevent a downgrade.
+	// The generation id is left out, as in all records of viewed guests so far. The MACs stand in for a missing UUID.
 	for _, key := range slices.Sorted(maps.Keys(config.Data)) {
 		if m := macIn.FindStringSubmatch(text(key)); m != nil && networkIn.MatchString(key) && g.SMBIOSUUID == "" {
 			g.MACs = append(g.MACs, strings.ToUpper(m[1]))

@@ -36,7 +36,7 @@ type PolicyRole struct {
 	Touch           bool     `json:"touch,omitzero" doc:"A signature counts only if the key was touched."`
 	RequesterCounts bool     `json:"requester_counts,omitzero" doc:"The requester's own signature counts."`
 	Resolves        bool     `json:"resolves,omitzero" doc:"The role may settle operations with an unknown outcome."`
-	Unfreezes       *bool    `json:"unfreezes,omitzero" nullable:"false" doc:"The role may end a freeze. Older versions leave this out."`
+	Unfreezes       *bool    `json:"unfreezes,omitzero" nullable:"false" doc:"The role may end a freeze."`
 	DestroysAtOnce  bool     `json:"destroys_at_once,omitzero" doc:"A rule of the role destroys guests without the recycle bin."`
 	MaxLifetime     string   `json:"max_lifetime" example:"24h" doc:"How long its documents may be valid."`
 }

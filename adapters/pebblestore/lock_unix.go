@@ -21,7 +21,7 @@ func (l lockingFS) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A file system that can't lock folders still has Pebble's lock, which older versions know, too.
+	// A file system that can't lock folders still has Pebble's lock.
 	if err := syscall.Flock(int(folder.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		return nil, errors.Join(err, folder.Close())
 	}

@@ -88,7 +88,6 @@ func TestRemovalOfHAResourceNeedsPurgeAndStop(t *testing.T) {
 	}
 }
 
-// Older versions can't read the member.
 func TestHAStateIsOnlyRecordedWhereItDecides(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, false)
 	in := r.Fit(op.BackupCreate, pvesim.QEMU)

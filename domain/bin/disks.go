@@ -15,7 +15,7 @@ import (
 )
 
 // A disk can be replaced or resized without a change to its guest's configuration. So writ records how the storages list the
-// disks of a guest that waits. The record has its own stream, which older versions ignore.
+// disks of a guest that waits.
 
 const (
 	// DisksPrefix and a VMID make the name of the stream with the lists of a guest's disks.

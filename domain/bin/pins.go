@@ -24,7 +24,7 @@ import (
 // The host shows which backups are pinned (retention.PinLine). The ledger only records where to look, so that a new leader lifts the
 // pins of a guest that is gone by then. All VMIDs share one stream, so that it needs no view for that.
 
-// PinStream records which VMIDs may have pinned backups. Older versions ignore it.
+// PinStream records which VMIDs may have pinned backups.
 const PinStream = "pins"
 
 // Types of the events in PinStream.

@@ -2,8 +2,8 @@ package change
 
 import "slices"
 
-// The audits of older versions report a line with an unknown member as altered. So lines only have the members that those
-// versions know, and this file fits everything else into them.
+// The members of a line are frozen: the files have no format number, and a standby writes them during a rolling upgrade. An audit
+// reports a line with an unknown member as altered. So this file fits everything else into those members.
 
 // forwardedParam holds Call.ForwardedFor. Clients can't forge it: parameters with such names are recorded as "(not a name)".
 const forwardedParam = "(forwarded for)"
@@ -11,8 +11,8 @@ const forwardedParam = "(forwarded for)"
 // byWrit marks the second line of a refusal.
 const byWrit = "refused by writ"
 
-// Stored returns the lines that hold an entry. A refusal gets a second line with its status: without one, older versions
-// would list it as a call that the host may have carried out.
+// Stored returns the lines that hold an entry. A refusal gets a second line with its status: a line without one stands for
+// a call that the host may have carried out.
 func (e Entry) Stored() []Entry {
 	if e.Call != nil && e.Call.ForwardedFor != "" {
 		c := *e.Call

@@ -15,6 +15,10 @@ var descriptions = slices.Concat([]*Description{&guestDestroy, &restoreOverwrite
 // such as storage-wipe, has another description with the same name. Descriptions are read-only.
 type Description struct {
 	Name string
+	// Since is always empty.
+	//
+	// Deprecated: the ledger's format says which versions can read a class.
+	Since string
 	// Benign ops destroy nothing. They may run without a signature if a policy rule allows it.
 	Benign bool
 	// OrderedBy is what leads to such an op, such as a command. Callers can't submit it: only the request desk does. Empty

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// DelayPrefix and an order's nonce make the name of the stream of its delays. Older versions ignore that stream.
+	// DelayPrefix and an order's nonce make the name of the stream of its delays.
 	DelayPrefix = "delay-"
 	// TypeDelayed is the type of Delayed.
 	TypeDelayed = "CallDelayed"

@@ -17,7 +17,7 @@ import (
 const TypeOwns = "ClientOwns"
 
 // OwnsPrefix begins the names of streams that say what clients may remove from their own guests. The guest's
-// number follows. Older versions can't read a client's stream with this event in it.
+// number follows.
 const OwnsPrefix = "own-"
 
 // Owns says what a client may remove from a guest that it made: the protection that it set, and the disks that

@@ -49,7 +49,7 @@ func (e enrolled) stateAt(now time.Time) (state Reason, why string) {
 	switch {
 	case !e.revokedAt.IsZero() && !now.Before(e.revokedAt):
 		return KeyRevoked, fmt.Sprintf("the key of %s was revoked at %s", e.person, stamp(e.revokedAt))
-	case e.isAlwaysRevoked: // with the reason that older versions find when they audit this decision
+	case e.isAlwaysRevoked: // with the reason that old records have, because the audit repeats their decisions
 		return KeyExpired, fmt.Sprintf("the key of %s was revoked at %s", e.person, stamp(e.revokedAt))
 	case !e.notAfter.IsZero() && !now.Before(e.notAfter):
 		return KeyExpired, fmt.Sprintf("the key of %s expired at %s", e.person, stamp(e.notAfter))

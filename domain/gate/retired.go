@@ -37,7 +37,7 @@ func (k Key) EndsAt() time.Time {
 }
 
 // hasLeft reports whether the person is only listed because a role needs the name. All of their keys then expire at the moment of
-// their revocation. That distinguishes them from a person who has lost their only phone, in a way that older versions can read.
+// their revocation. That distinguishes them from a person who has lost their only phone. People also write this form by hand.
 func (p Person) hasLeft(now time.Time) bool {
 	return every(p.Keys, func(k Key) bool { return k.RevokedAt == k.NotAfter && k.HasEnded(now) })
 }

@@ -8,8 +8,7 @@ import (
 // revoked_at is compared with the clock, so on its own, it lets a key count again if the clock goes back. Commands that revoke a key
 // at once therefore also set not_before to one second before the key's end. That leaves it no time to count.
 //
-// A new field would be clearer, but older versions couldn't read it. They honour not_before, so their audits agree with this one's.
-// They also demand that it is before not_after, which is why one second remains.
+// The manual shows this form, and recorded policies have it. not_before must be before not_after, which is why one second remains.
 
 // LastSecond returns the not_before that revokes a key at any time. The key must have an end.
 func (k Key) LastSecond() string { return k.EndsAt().Add(-time.Second).Format(stampLayout) }

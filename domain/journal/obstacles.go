@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// ObstaclePrefix and an order's nonce make the name of the stream of its obstacles. Older versions ignore that stream.
+	// ObstaclePrefix and an order's nonce make the name of the stream of its obstacles.
 	ObstaclePrefix = "obstacles-"
 	// TypeObstacleFound is the type of ObstacleFound.
 	TypeObstacleFound = "ObstacleFound"

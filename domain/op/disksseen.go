@@ -96,8 +96,7 @@ const TypeVolumesSeen = "OpVolumesSeen"
 // VolumesPrefix begins the names of the streams of VolumesStream.
 const VolumesPrefix = "volumes-"
 
-// VolumesStream returns the stream for the volumes of one attempt. They aren't in the op's own
-// stream because the first released version can't read an op with an event that it doesn't know.
+// VolumesStream returns the stream for the volumes of one attempt.
 func VolumesStream(opID string) string { return VolumesPrefix + opID }
 
 // VolumesSeen records the volumes that an attempt is about to remove, replace or roll back. It is

@@ -1,7 +1,7 @@
 package op
 
 const (
-	// LateNoPrefix and an op's nonce make the name of the stream of its late noes. Older versions ignore that stream.
+	// LateNoPrefix and an op's nonce make the name of the stream of its late noes.
 	LateNoPrefix = "no-"
 	// TypeLateNo is the type of LateNo.
 	TypeLateNo = "OpDeclinedLate"

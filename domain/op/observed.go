@@ -284,8 +284,8 @@ func (r Request) URI() string {
 	return r.Path + "?" + r.Query
 }
 
-// The first released version rejects events with unknown members. So members that were added later are recorded
-// only if the rest of the event doesn't imply their value: see docs/upgrade.md.
+// Some members are only recorded if the rest of the event doesn't imply their value. Old records lack them, so their absence must
+// keep that meaning.
 
 const (
 	// ClocksAgree is how far a node's clock can be behind the service's if NodeTime is not recorded.

@@ -11,7 +11,7 @@ import (
 )
 
 // A request can become its guest's order much later than it was made, after an approval or a crash. So what its call knew about
-// the guest is recorded first. It has its own stream, because older versions would reject a RequestMade with more members.
+// the guest is recorded first, in a stream of its own.
 
 const (
 	// DraftPrefix and the SHA-256 of a request's document make the name of the stream with its draft. Two calls can compete for

@@ -15,7 +15,7 @@ import (
 // what happens (package bin). The request is recorded first. So a new leader finds those that the stream lacks, after a crash or
 // an upgrade.
 //
-// The request stays open on record while its guest is in the recycle bin, so that an older version still lists the guest.
+// The request stays open on record while its guest is in the recycle bin, as it does in old records.
 
 // firstApprovalTimeout is how long people have for the first approval of a request that changes nothing until then.
 const firstApprovalTimeout = 24 * time.Hour

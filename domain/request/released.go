@@ -14,8 +14,8 @@ import (
 // Programs read them, and this file computes them. State only says what the request's own stream records, or is about to:
 // "withdrawn" covers a keep, a decline and more. Texts for people go by Status.
 
-// OrderStatus returns the status by which readers decide. If a stream can't be read, or an older service has sent no status, it
-// estimates one from the older fields. The estimate knows no freeze, halt or clone, so it may name a day too early.
+// OrderStatus returns the status by which readers decide. If a stream can't be read, there is no status, and it
+// estimates one from the other fields. The estimate knows no freeze, halt or clone, so it may name a day too early.
 func (r Request) OrderStatus() Status {
 	if r.Status != nil {
 		return *r.Status

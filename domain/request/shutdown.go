@@ -180,7 +180,7 @@ func (d *Desk) findRequestAfter(ctx context.Context, stop signedop.Document) (Hi
 	}
 }
 
-// The document of a removal or restore demands a shutdown that has succeeded, and so does the audit of every released version.
+// The document of a removal or restore demands a shutdown that has succeeded, and so does the audit.
 const alreadyOff = "the guest is already off, so its removal or restore can't follow this shutdown: make a new request"
 
 // holdShutdown reports whether a shutdown must not be submitted now. It voids the shutdown if the removal or restore that needs it

@@ -43,10 +43,5 @@ func (no LateNo) String() string {
 	return cmp.Or(no.By, "a caller") + " said no " + when + ": " + no.Reason
 }
 
-// EachLateNo returns the late noes. An older service only sends the first.
-func (s Status) EachLateNo() []LateNo {
-	if len(s.LateNoes) == 0 && s.LateNo != nil {
-		return []LateNo{*s.LateNo}
-	}
-	return s.LateNoes
-}
+// EachLateNo returns LateNoes.
+func (s Status) EachLateNo() []LateNo { return s.LateNoes }

@@ -81,7 +81,7 @@ func (s Status) WaitText() string {
 		return ""
 	}
 	line := "waiting for " + s.WaitsFor.What()
-	if !s.WaitingSince.IsZero() { // older services don't report it
+	if !s.WaitingSince.IsZero() {
 		line += " since " + s.WaitingSince.Format(time.RFC3339)
 	}
 	if s.Why != "" {

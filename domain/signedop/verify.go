@@ -196,7 +196,7 @@ var errArmoured = errors.New("the SSH signature is armoured: strip its BEGIN and
 // verifySSH checks an SSHSIG blob. The key, namespace and hash in the blob are only compared, for clear errors. The
 // verification itself uses the required values.
 func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
-	if bytes.HasPrefix(blob, []byte(armourBegin)) { // accepting it would record signatures that older audits reject
+	if bytes.HasPrefix(blob, []byte(armourBegin)) { // a signature has only one form on record
 		return flags{}, errArmoured
 	}
 	claimed, err := sshsig.ParseSignature(blob)

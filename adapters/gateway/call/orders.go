@@ -59,7 +59,7 @@ func unsupported(c op.Class, name string) error {
 	return fmt.Errorf("%s: writ doesn't support this parameter here: leave it out", clip(name))
 }
 
-// omittedIfOff are parameters that ops only have if they are on, so that older versions of writ and of the host understand the others.
+// omittedIfOff are parameters that ops only have if they are on. Absence means off in old records too, and older hosts lack them.
 var omittedIfOff = map[string]bool{"start": true, "allow-identity-mismatch": true}
 
 func (m matched) intent(c op.Class) (op.Intent, error) {

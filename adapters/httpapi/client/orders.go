@@ -102,7 +102,7 @@ func (c *Client) Keep(ctx context.Context, guestType string, vmid int, reason st
 }
 
 // RecordKeep is like [Client.Keep], but returns as soon as the keep is on record. The guest is safe then, and the service removes the
-// marks of the recycle bin later. Use it for several guests, so that none waits for another. Older services answer as for Keep.
+// marks of the recycle bin later. Use it for several guests, so that none waits for another.
 func (c *Client) RecordKeep(ctx context.Context, guestType string, vmid int, reason string) (*requests.OpRequest, error) {
 	return c.keep(ctx, http.Header{"Prefer": {route.RespondAsync}}, guestType, vmid, reason)
 }

@@ -1,14 +1,12 @@
 package requests
 
 import (
-	"cmp"
-
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// Clients decide by an order's status. Older services send none, or only a part, so this file completes it from their fields.
+// Clients decide by an order's status. An answer has none if a stream can't be read, so this file then estimates it from the other fields.
 
 // OrderStatus returns the status of the request's order.
 func (r *OpRequest) OrderStatus() request.Status {
@@ -30,11 +28,7 @@ func statusOf(r request.Request, w *GuestWait) request.Status {
 	if w != nil {
 		r.Wait = &request.Wait{State: bin.State(w.State), Day: w.Day}
 	}
-	s := r.OrderStatus()
-	if s.Phase == request.PhaseWaiting {
-		s.MissingApprovals, s.RunsAt = cmp.Or(s.MissingApprovals, r.Missing), cmp.Or(s.RunsAt, r.RunsAt)
-	}
-	return s
+	return r.OrderStatus()
 }
 
 // IsWaiting reports whether the request's order can still run, and hasn't begun.

@@ -13,7 +13,7 @@ import (
 const (
 	entryComment   = "writ needs this to detect a rollback. Do not delete it"
 	attachmentMark = "; for a restore "
-	// policyComment stays as it was released, because older versions only find a policy's attachment after these words.
+	// policyComment stays as it was released, because traces with a policy's attachment after these words outlast a restore.
 	policyComment = "writ: an order was taken back; this reveals older copies of the ledger"
 	// maxAttachment keeps the request line below the 8 KiB that proxies allow. The host doesn't limit a token's comment.
 	maxAttachment = 5 << 10

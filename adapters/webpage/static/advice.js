@@ -5,7 +5,7 @@ import { element } from './element.js';
 /**
  * @typedef {{effect: string, refusal?: string, warning?: string, advised?: boolean}} AnswerOption
  * @typedef {{why: string, ends: string, outlook: string, next?: string, answers: AnswerOption[]}} Advice
- * @typedef {{advice?: Advice, indeterminate?: boolean, corrupt?: string, waits_for?: string}} Advised an older service gives no advice
+ * @typedef {{advice?: Advice, indeterminate?: boolean, corrupt?: string, waits_for?: string}} Advised an earlier state of the ledger has no advice
  */
 
 /**

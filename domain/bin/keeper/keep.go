@@ -95,8 +95,8 @@ func timeoutForAttempt(no op.No) time.Duration {
 
 // recordKeep voids a guest's order, and appends the keep.
 //
-// The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
-// service dies in between, the next leader finds the void, and appends the keep.
+// The void comes first, because an op that has begun must not be called kept. If the service dies in between, the
+// next leader finds the void, and appends the keep.
 func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept, no op.No) (bin.Guest, error) {
 	// The keep can fail because the ledger is unreachable, or because of an attempt in flight that turns out to have no effect.
 	// Even then, no further attempt may follow.

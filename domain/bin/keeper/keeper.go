@@ -141,8 +141,6 @@ type Freeze interface {
 
 // A Service is the process in which a keeper runs.
 type Service interface {
-	// CheckAllUpgraded returns why another instance may not be able to read the ops that pin backups, or nil.
-	CheckAllUpgraded() error
 	// AliveAt returns when the previous process last worked, and SaveAliveAt saves that for the next one. The zero time counts as a
 	// long outage.
 	AliveAt() time.Time

@@ -165,13 +165,8 @@ func (k *Keeper) mayChangePins(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 
-	longest := shortHostTimeout // the instances' reports are in memory
-	err := k.cfg.Service.CheckAllUpgraded()
-	if err == nil {
-		longest, err = maxPinPause, k.cfg.Host.CheckPinRights(ctx)
-	}
-
-	k.pins.locked(func() { k.pins.blocked = k.pins.blocked.after(err, k.cfg.Clock.Now(), longest) })
+	err := k.cfg.Host.CheckPinRights(ctx)
+	k.pins.locked(func() { k.pins.blocked = k.pins.blocked.after(err, k.cfg.Clock.Now(), maxPinPause) })
 	return err == nil
 }
 

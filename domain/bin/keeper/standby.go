@@ -51,7 +51,7 @@ func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
 		return guestEntry{}
 	}
 
-	// The leader is gone, or is an older version, or couldn't record what it has found.
+	// The leader is gone, or couldn't record what it has found.
 	if lead.Leader == "" {
 		return guestEntry{held: true, why: op.Because("something is holding it back, and the ledger doesn't say what")}
 	}

@@ -21,9 +21,6 @@ func (HealthyService) CheckSpace() error { return nil }
 // CheckViews passes.
 func (HealthyService) CheckViews() error { return nil }
 
-// CheckAllUpgraded passes.
-func (HealthyService) CheckAllUpgraded() error { return nil }
-
 // AliveAt knows no earlier process.
 func (HealthyService) AliveAt() time.Time { return time.Time{} }
 

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFreezeWarnsIfNoRoleCanEndIt(t *testing.T) {
-	for want, unfreezes := range map[string]*bool{"Roles that can end a freeze": new(true), "Warning": new(false), "too old": nil} {
+	for want, unfreezes := range map[string]*bool{"Roles that can end a freeze": new(true), "Warning": new(false)} {
 		var said strings.Builder
 		admin.PrintUnfreezeRoles(&said, []httpapi.PolicyRole{{Name: "owner", Unfreezes: unfreezes}})
 		if !strings.Contains(said.String(), want) {

@@ -65,7 +65,7 @@ func TestHTTPAcceptsAnEnvelopeInAnyLayout(t *testing.T) {
 		var started op.Started
 		sitetest.NoError(t, op.Unmarshal(decodeLines[record.LedgerEvent](t, o.subscribe("types=OpStarted"), "data: ")[0].Data, &started))
 		if !bytes.Equal(started.Envelope, file) {
-			t.Errorf("the record has %s, want the canonical envelope, which older audits accept", started.Envelope)
+			t.Errorf("the record has %s, want the canonical envelope", started.Envelope)
 		}
 	})
 }

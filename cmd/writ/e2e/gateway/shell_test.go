@@ -207,7 +207,7 @@ func TestRefusalNamesSetupIfPolicyLacksTopic(t *testing.T) {
 		alice.wantRefused("POST", shellOnPVE1, "", "add the topic shell to the policy, by hand or with sudo writ setup")
 		for e, err := range w.Service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 			if err != nil || bytes.Contains(e.Data, []byte("termproxy")) {
-				t.Errorf("older versions can't read %s: %v", e.Data, err)
+				t.Errorf("the refusal has left %s: %v", e.Data, err)
 			}
 		}
 		alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot",

@@ -68,8 +68,6 @@ func askAudience(ctx context.Context, c *console.Console, service *Client, confi
 		return "", unknownAudience("no service runs at %s, start it, or set its address in $%s", service.Base, config.URLVariable)
 	case err != nil:
 		return "", unknownAudience("the service returned no audience: %w", err)
-	case s.Ledger == "":
-		return "", unknownAudience("the service at %s runs an older version that doesn't report it: restart it", service.Base)
 	case s.Ledger != ledger:
 		return "", unknownAudience("the service at %s has the ledger %s, and %s names %s: $%s names another service",
 			service.Base, s.Ledger, configFile, ledger, config.URLVariable)

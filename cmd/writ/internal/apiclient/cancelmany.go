@@ -19,7 +19,7 @@ const (
 	firstBurst = route.MinUrgentRate * 3 / 2
 )
 
-// RecordingOnly returns a client that asks the service to answer as soon as a cancellation is on record. Older services ignore that.
+// RecordingOnly returns a client that asks the service to answer as soon as a cancellation is on record.
 func (c *Client) RecordingOnly() *Client {
 	copied := *c
 	copied.recordOnly = true

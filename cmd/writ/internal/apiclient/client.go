@@ -119,7 +119,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 }
 
 // roundTrip uses the network only if the socket can't be opened, so the request is sent at most once. Other users than
-// root need the network, and so do services of older versions.
+// root need the network.
 func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	if c.socket == nil {
 		return c.overNetwork(req)

@@ -55,7 +55,7 @@ func FilterByGuest(query url.Values, given string) {
 // NoteSeveralGuests says so if the name or VMID in a list's query has belonged to several guests.
 func (c *Client) NoteSeveralGuests(ctx context.Context, w io.Writer, query url.Values) {
 	guest := audit.BareGuest(cmp.Or(query.Get("guest"), query.Get("vmid"), query.Get("search")))
-	var stories ops.Stories // the list is right without the note, and older services lack the route
+	var stories ops.Stories // the list is right without the note
 	if guest != "" && c.Get(ctx, "/v1/stories?limit=1&guest="+url.QueryEscape(guest), &stories) == nil && stories.Count > 1 {
 		fmt.Fprintf(w, "Note: %d different guests match %s. To tell them apart, run writ audit why %[2]s\n", stories.Count, guest)
 	}

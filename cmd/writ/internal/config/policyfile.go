@@ -90,8 +90,8 @@ func PolicyOrNil(path string) *gate.Policy {
 	return policy
 }
 
-// normalizeTimes rewrites the times of keys in the one form that the gate accepts. So the ledger only holds that form,
-// and older versions can read it. The gate reports invalid times.
+// normalizeTimes rewrites the times of keys in the one form that the gate accepts. So the ledger, and the policy's digest,
+// only have that form. The gate reports invalid times.
 func normalizeTimes(d *gate.PolicyDocument) {
 	for _, person := range d.People {
 		for i := range person.Keys {

@@ -28,7 +28,7 @@ type TokenEntry struct {
 	Scopes  []route.Scope `yaml:"scopes,flow"`
 	Created time.Time     `yaml:"created"`           // not rounded, because it decides which passkeys can sign in
 	Expires time.Time     `yaml:"expires,omitempty"` // zero: never
-	// Owner is the person for whom the caller acts. Without it, older versions can read the file.
+	// Owner is the person for whom the caller acts. Empty means the caller itself.
 	Owner string `yaml:"owner,omitempty"`
 	// Links sign browsers in to the web page as this caller.
 	Links []LinkEntry `yaml:"links,omitempty"`

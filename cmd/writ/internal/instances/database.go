@@ -48,8 +48,8 @@ func OtherLeader(ctx context.Context, c *config.Config, own string) (name string
 
 // OthersRunning names the instances that are running, apart from own.
 //
-// The leader counts even without a recent report, because it makes none while it is alone, or if it is of an older version. So a
-// leader that has crashed counts until another instance takes over.
+// The leader counts even without a recent report, because it makes none while it is alone. So a leader that
+// has crashed counts until another instance takes over.
 func OthersRunning(ctx context.Context, c *config.Config, own string, now time.Time) (names []string, _ error) {
 	err := inDatabase(ctx, c, func(ctx context.Context, store eventstore.Store) error {
 		leading, err := leader.OnRecord(ctx, store, c.Agent)

@@ -31,8 +31,8 @@ type Member struct {
 	hadCompany bool // another instance was running then
 }
 
-// knowsPins ends the id of each process that can read the ops which pin backups. A new member of the report would be plainer, but
-// older versions would skip such reports, and take this instance for dead.
+// knowsPins ends the id of each process, as part of the frozen report. During a rolling upgrade, a leader of format 1 stops protecting
+// backups once an instance reports without it.
 const knowsPins = "-pins"
 
 // NewMember returns the member for a process that has just started.

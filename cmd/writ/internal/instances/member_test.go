@@ -2,7 +2,6 @@ package instances_test
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/instances"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -300,37 +298,4 @@ func TestStandbyWithoutHostDoesNotFollowLeaderThatGivesWay(t *testing.T) {
 	if c.View().GivesWay("b", s.now) {
 		t.Error("c wouldn't take over if b died")
 	}
-}
-
-func TestPinsWaitUntilAllInstancesAreUpgraded(t *testing.T) {
-	s := newSite(t)
-	reportOld := func(phase op.InstancePhase) {
-		report := op.InstanceReported{Instance: "b", Process: "OLD", At: s.now, Phase: phase}
-		_, err := journal.NewAppender(s.store, op.InstancesStream).Append(t.Context(), "b", op.TypeInstanceReported,
-			func(uint64) ([]byte, error) { return op.Marshal(report) })
-		s.must(err)
-	}
-	a := &process{Member: instances.NewMember(s.store, "a", lease, s.now)}
-	s.running = append(s.running, a)
-	want := func(when, text string) {
-		t.Helper()
-		if got := fmt.Sprint(a.View().CheckAllUpgraded(s.now)); !strings.Contains(got, text) {
-			t.Errorf("%s: got %s, want %s", when, got, text)
-		}
-	}
-
-	reportOld(op.InstanceStarted)
-	want("before the first read", "haven't reported")
-	s.pass(tick)
-	want("before the answer", "haven't reported")
-
-	reportOld(op.InstanceRunning)
-	s.pass(time.Minute)
-	want("beside the old version", "instance b runs an older version")
-	reportOld(op.InstanceStopped)
-	s.pass(time.Minute)
-	want("during its upgrade", "instance b runs an older version")
-
-	s.start("b")
-	want("after its upgrade", "<nil>")
 }

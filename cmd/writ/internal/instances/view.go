@@ -1,10 +1,7 @@
 package instances
 
 import (
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/attention"
@@ -39,22 +36,6 @@ func (v *View) HasCompany(now time.Time) bool {
 // AnyLacksHost reports whether this instance or another running one can't use the host.
 func (v *View) AnyLacksHost(now time.Time) bool {
 	return v.own.Problem == op.InstanceLacksHost || v.anyRunning(now, func(s sighting) bool { return s.Problem == op.InstanceLacksHost })
-}
-
-// CheckAllUpgraded returns why another instance may be too old for pinned backups, or nil. One that has stopped counts until it is
-// forgotten, because it may come back as it was.
-func (v *View) CheckAllUpgraded(now time.Time) error {
-	isOld := func(s sighting) bool { return !strings.HasSuffix(s.Process, knowsPins) }
-	if i := slices.IndexFunc(v.peers, isOld); i >= 0 {
-		return fmt.Errorf("instance %s runs an older version: upgrade it", v.peers[i].Instance)
-	}
-
-	// An older instance only counts as a peer once it has answered this one's start.
-	mayStillAnswer := now.Sub(v.began) < answerTime && slices.ContainsFunc(v.roster.all(), isOld)
-	if !v.roster.loaded || mayStillAnswer {
-		return errors.New("the other instances haven't reported their versions yet")
-	}
-	return nil
 }
 
 // IsCutOff reports whether the ledger hasn't answered for a lease. Another instance may then have taken over unnoticed.

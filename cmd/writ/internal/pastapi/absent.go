@@ -49,7 +49,6 @@ type noService struct{ rollbacks request.Rollbacks }
 func (noService) Random() op.Claim                              { return op.Claim{} }
 func (noService) CheckSpace() error                             { return errReadOnly }
 func (noService) CheckViews() error                             { return nil }
-func (noService) CheckAllUpgraded() error                       { return errReadOnly }
 func (noService) AliveAt() time.Time                            { return time.Time{} }
 func (noService) SaveAliveAt(time.Time)                         {}
 func (noService) Witness(context.Context, string, uint64) error { return errReadOnly }

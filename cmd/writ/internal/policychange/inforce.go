@@ -70,7 +70,7 @@ func askService(ctx context.Context, service *apiclient.Client, path string) (*g
 	if err != nil {
 		return nil, err
 	}
-	// This also works with a service of an older version, which can't return the document.
+	// The file is usually the policy in force, which saves fetching the whole document.
 	if file, err := config.ReadPolicy(path); err == nil {
 		if digest, _ := file.Document.Digest(); digest == summary.SHA256 {
 			return file.Compile(summary.Serial)

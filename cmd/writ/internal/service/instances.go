@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -149,17 +148,6 @@ func (i *instancesWatch) view() *instances.View {
 		return member.View()
 	}
 	return nil
-}
-
-// checkAllUpgraded returns why another instance may be too old for pinned backups, or nil.
-func (i *instancesWatch) checkAllUpgraded() error {
-	if !i.service.opts.Config.Store.Remote() {
-		return nil
-	}
-	if view := i.view(); view != nil {
-		return view.CheckAllUpgraded(clock.System{}.Now())
-	}
-	return errors.New("this instance is still starting")
 }
 
 func (i *instancesWatch) givesWay(leader string) bool {

@@ -69,7 +69,6 @@ type deskService struct {
 func (deskService) Random() op.Claim               { return newClaim() }
 func (d deskService) CheckSpace() error            { return d.service.checkDiskSpace() }
 func (d deskService) CheckViews() error            { return d.service.views.whyStopped() }
-func (d deskService) CheckAllUpgraded() error      { return d.service.instances.checkAllUpgraded() }
 func (d deskService) AliveAt() time.Time           { return d.alive.last() }
 func (d deskService) SaveAliveAt(now time.Time)    { d.alive.touch(now) }
 func (d deskService) Rollbacks() request.Rollbacks { return d.service.rollbacks }

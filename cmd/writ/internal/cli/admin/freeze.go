@@ -65,11 +65,7 @@ writ standing ls shows its NUMBER, and ROLE must have unfreeze: true.
 func PrintUnfreezeRoles(w io.Writer, roles []httpapi.PolicyRole) {
 	var names []string
 	for _, r := range roles {
-		if r.Unfreezes == nil {
-			fmt.Fprintf(w, "Can't say which roles can end the freeze, because %v.\n", apiclient.ErrTooOld)
-			return
-		}
-		if *r.Unfreezes {
+		if r.Unfreezes != nil && *r.Unfreezes {
 			names = append(names, r.Name)
 		}
 	}

@@ -35,12 +35,10 @@ func TestNoReaderPromisesADayForAHeldGuest(t *testing.T) {
 	}
 }
 
-func TestOlderServiceStillShowsMissingApprovals(t *testing.T) {
-	for _, s := range []*request.Status{nil, {Phase: request.PhaseWaiting, WaitsFor: request.NeedApproval}} {
-		var shown strings.Builder
-		signersText(&shown, &requests.OpRequest{State: "open", Missing: "1 more", Status: s})
-		if !strings.Contains(shown.String(), "missing   1 more") {
-			t.Errorf("with the status %+v: got %q", s, shown.String())
-		}
+func TestAnswerWithoutStatusStillShowsMissingApprovals(t *testing.T) {
+	var shown strings.Builder
+	signersText(&shown, &requests.OpRequest{State: "open", Missing: "1 more"})
+	if !strings.Contains(shown.String(), "missing   1 more") {
+		t.Errorf("got %q", shown.String())
 	}
 }

@@ -217,7 +217,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	warnOfProtection(w, r)
 }
 
-// declinedOrdersText says which orders a keep has declined. Older services don't count them.
+// declinedOrdersText says which orders a keep has declined.
 func declinedOrdersText(r *requests.OpRequest) string {
 	name := apiclient.TargetText(r.Target, r.Name)
 	switch r.StoppedOrders {

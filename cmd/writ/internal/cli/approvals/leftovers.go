@@ -15,7 +15,7 @@ import (
 // leftoversText names the disks that destroys have left behind.
 func leftoversText(ctx context.Context, w io.Writer, c *apiclient.Client) {
 	var list requests.LeftoverList
-	_ = c.Get(ctx, "/v1/bin/leftovers", &list) // the caller may lack the scope read, and older services lack the route
+	_ = c.Get(ctx, "/v1/bin/leftovers", &list) // the caller may lack the scope read
 	for _, d := range list.Disks {
 		fmt.Fprintf(console.SafeWriter{W: w}, "Left behind: %s on node %s. See writ status\n", d.Volume, d.Node)
 	}

@@ -102,8 +102,8 @@ func (dr *doctor) askPolicyInForce(ctx context.Context) {
 		return
 	}
 	p, err := c.Policy(ctx)
-	if err != nil || p.SHA256 == (op.Digest{}) {
-		return // the caller may not read it, or the service is older
+	if err != nil {
+		return // the caller may not read it
 	}
 	dr.comparePolicy(ctx, p.SHA256, fmt.Sprintf("serial %d", p.Serial), nil)
 }
@@ -113,7 +113,7 @@ func (dr *doctor) askPolicyInForce(ctx context.Context) {
 func (dr *doctor) askAboutMark(ctx context.Context) {
 	url, ready, err := dr.askReady(ctx)
 	switch said := ready.Checks["mark"]; {
-	case err != nil || said == "": // older services don't say it
+	case err != nil:
 		dr.diagnosis.ok(markCheck, "kept in %s; %s", dr.conf.Store.HighWater, askLater)
 	case said != "ok":
 		dr.diagnosis.add(Fail, markCheck, "see docs/installing.md, Another disk",

@@ -243,7 +243,7 @@ func whyFromView(cmd *cobra.Command, f *whyFlags, guest string) (s whyAnswer, er
 		return s, nil
 	case isProblem && p.Status == http.StatusServiceUnavailable:
 		return s, fmt.Errorf("%w. With --verify, the command reads the ledger itself", err)
-	case err != nil: // an older service, or a damaged ledger
+	case err != nil: // such as on a damaged ledger
 		return s, errNeedsAudit
 	case len(told.Guests) == 0 && len(told.RefusedWrits.Newest) > 0:
 		return whyAnswer{Note: "Only a whole audit proves that: add --verify.", RefusedWrits: told.RefusedWrits}, nil

@@ -137,7 +137,7 @@ func documentOf(r ops.Resolution) (doc signedop.Resolution, readable bool) {
 func (a *app) newResolution(
 	ctx context.Context, c *apiclient.Client, it ops.RecoveryItem, answer op.Effect, role httpapi.PolicyRole,
 ) (signedop.Resolution, error) {
-	if err := checkSettleable(it); err != nil { // older services give no advice
+	if err := checkSettleable(it); err != nil {
 		return signedop.Resolution{}, err
 	}
 	session, err := c.Session(ctx)

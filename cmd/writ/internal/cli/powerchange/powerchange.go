@@ -64,7 +64,7 @@ func (p Plan) Show(ctx context.Context, w io.Writer, service *apiclient.Client, 
 func warnOfUnreachable(ctx context.Context, w io.Writer, service *apiclient.Client, client string) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	var found httpapi.ClientLookup // older services lack the route, and Effect reports other errors
+	var found httpapi.ClientLookup // Effect reports the errors
 	if service.Get(ctx, "/v1/policy/client?name="+url.QueryEscape(client), &found) == nil && found.Unreachable != "" {
 		fmt.Fprintf(console.SafeWriter{W: w}, "\nWARNING: a standing order for %s applies to no call, because %s.\n"+
 			"It neither allows nor limits anything until a client has that name. For the names: sudo writ gateway client ls\n",
