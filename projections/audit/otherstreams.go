@@ -32,6 +32,8 @@ func (w *opsAuditor) featureEvent(e *eventstore.Recorded) {
 	if w.follow(e) {
 		if used, ok := decode[feature.Used](w.tally, e, feature.TypeUsed); ok && !used.IsKnown() {
 			w.newer = append(w.newer, SafeLine(used.Feature))
+			// Even without another finding, a newer format may have a stream that this version would overlook.
+			w.find(UnknownEvent, e, "", fmt.Sprintf("a format up to %d", eventstore.Format), SafeLine(used.Feature))
 		}
 	}
 }
