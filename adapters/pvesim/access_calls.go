@@ -64,9 +64,9 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 			}}),
 		cluster.Get("/access/users/{userid}/token", cluster.Method{Perm: mayManageTokens, Handle: s.with(listTokens)}),
 		cluster.Get(token, cluster.Method{Perm: mayManageTokens, Handle: s.with(readToken)}),
-		cluster.Post(token, cluster.Method{Protected: true, Perm: mayManageTokens, Params: attrs, Handle: s.with(createToken)}),
-		cluster.Put(token, cluster.Method{Protected: true, Perm: mayManageTokens, Params: change, Handle: s.with(updateToken)}),
-		cluster.Del(token, cluster.Method{Protected: true, Perm: mayManageTokens, Handle: s.with(deleteToken)}),
+		cluster.Post(token, cluster.Method{Protected: true, Perm: s.mayChangeTokens, Params: attrs, Handle: s.with(createToken)}),
+		cluster.Put(token, cluster.Method{Protected: true, Perm: s.mayChangeTokens, Params: change, Handle: s.with(updateToken)}),
+		cluster.Del(token, cluster.Method{Protected: true, Perm: s.mayChangeTokens, Handle: s.with(deleteToken)}),
 	}
 }
 
@@ -158,6 +158,15 @@ func mayManageTokens(g *cluster.Grant) string {
 		return ""
 	}
 	return "Permission check failed"
+}
+
+// mayChangeTokens is mayManageTokens for writes. Since 9.3, only root@pam itself may change its tokens.
+// (pve-access-control: API2/User.pm#check_root_only)
+func (s *accessCalls) mayChangeTokens(g *cluster.Grant) string {
+	if s.cluster.Version.Since93() && g.Vars["userid"] == cluster.RootUser && g.ID != cluster.RootUser {
+		return "Permission check failed"
+	}
+	return mayManageTokens(g)
 }
 
 // echo returns a token as POST and PUT show it: parameters of the request come back as strings.

@@ -229,6 +229,13 @@ func (s *Sim) HoldUserConfig() (release func(), ok bool) {
 	return release, ok
 }
 
+// HoldUsedVMIDs takes the cluster-wide lock of the list of used VMIDs in the same way.
+func (s *Sim) HoldUsedVMIDs() (release func(), ok bool) {
+	s.clock.Lock()
+	defer s.clock.Unlock()
+	return s.cluster.Locks.At(guest.UsedVMIDsLock).Hold()
+}
+
 // RunningTask is a task that has not ended.
 type RunningTask struct {
 	UPID, Node, Type string

@@ -33,6 +33,7 @@ type restore struct {
 	header     storage.Archive
 	disks      []targetDisk
 	made       []string // volumes made so far
+	undeleted  []string // describes the old volumes that a container's restore couldn't delete
 	old        Guest    // the previous guest, once lost is set
 	lost       bool
 }
@@ -132,6 +133,10 @@ func (r *restore) lockConfig(force bool) string {
 	if ref, taken := n.Exists(r.vmid); taken && !force {
 		return ref.Kind.Word() + " " + strconv.Itoa(r.vmid) + " already exists on node '" + ref.Node + "'"
 	}
+	if failure := s.guests.refuseToRecord(n, r.vmid); failure != "" {
+		return failure
+	}
+
 	g := s.guests.GuestOn(n, r.kind, r.vmid)
 	switch {
 	case g == nil && s.guests.Guests[r.vmid] != nil:

@@ -103,6 +103,8 @@ func (r *restore) checkCT(t *cluster.Task) string {
 	switch {
 	case g == nil:
 		return noConfig(cluster.LXC, t.Node.Name, r.vmid)
+	case g.Conf.Values["protection"] == "1" && r.s.cluster.Version.Since93():
+		return "protection mode enabled"
 	case g.Running:
 		return "can't overwrite running container"
 	}
@@ -183,14 +185,13 @@ func (r *restore) planDisksOfCT() string {
 	return ""
 }
 
-// plan creates the new disks, frees the old ones, replaces the config and unpacks the data. If anything fails after
-// the first new disk, the container is gone.
+// plan creates the new disks, frees the old ones, replaces the config and unpacks the data.
 func (r *restore) plan(t *cluster.Task, g *Guest) {
 	var plan []cluster.Stage
 	for i := range r.disks {
 		sl := &r.disks[i]
 		plan = append(plan, cluster.Instant(cluster.StageAllocate+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *cluster.Task) string {
-			t.Unwind = func(text string) string { return r.removeGuest(t, text) }
+			t.Unwind = func(text string) string { return r.unwindLate(t, text) }
 			if failure := r.allocate(t.Node, sl); failure != "" {
 				return failure
 			}
@@ -209,7 +210,13 @@ func (r *restore) plan(t *cluster.Task, g *Guest) {
 					old = r.old
 				}
 				record := func(*storage.Volume) { r.s.guests.RecordEffect(t, cluster.VolumeFreed, &old, volid) }
-				return r.s.storages.FreeVolume(t, volid, record)
+				failure := r.s.storages.FreeVolume(t, volid, record)
+				if failure == "" {
+					return ""
+				}
+
+				r.undeleted = append(r.undeleted, "volume '"+volid+"'")
+				return r.s.guests.reportContainerVolume(t, volid, failure)
 			}))
 		}
 		plan = append(plan, cluster.Instant(cluster.StageStub, 0, r.stubCT))
@@ -290,8 +297,31 @@ func (r *restore) unwindCT(t *cluster.Task, text string) string {
 	return r.failure(text)
 }
 
-// removeGuest handles a later failure: it removes the new disks and the config. Old disks that still exist no longer
-// belong to a container.
+// unwindLate handles a failure after the first new disk. Before 9.3, that always removes the container. Since then, the old config
+// stays until the stub has replaced it, even if its volumes are gone. The stub stays if an old volume couldn't be deleted.
+func (r *restore) unwindLate(t *cluster.Task, text string) string {
+	switch {
+	case !r.s.cluster.Version.Since93():
+		return r.removeGuest(t, text)
+	case r.overwrites && !r.lost && isLockTimeout(text): // the attempt to unlock it has failed, and its error hides the first one
+		r.discard(t)
+		return text
+	case r.overwrites && !r.lost:
+		r.discard(t)
+		return r.unwindCT(t, text)
+	case len(r.undeleted) > 0:
+		r.discard(t)
+		t.Warn(fmt.Sprintf("keeping CT %d locked, the cleanup left behind %s", r.vmid, strings.Join(r.undeleted, ", ")))
+		return r.failure(text)
+	}
+	return r.removeGuest(t, text)
+}
+
+func isLockTimeout(text string) bool {
+	return strings.HasPrefix(text, "can't lock file '/run/lock/lxc/")
+}
+
+// removeGuest removes the new disks and the config. Old disks that still exist no longer belong to a container.
 func (r *restore) removeGuest(t *cluster.Task, text string) string {
 	r.discard(t)
 	if g := r.guest(t.Node); g != nil && t.Node.Quorate {

@@ -22,14 +22,14 @@ func guestConfig(kind cluster.GuestKind) func(*call) {
 			if sn := c.theSnapshot(kind, name); sn != nil && c.mayRead(kind, sn.Values) {
 				m := cluster.JSONValues(kind, sn.Keys())
 				m["digest"] = g.Conf.Digest()
-				c.OK(m)
+				c.OK(c.withoutHidden(m))
 			}
 			return
 		}
 
 		if c.On("current") || len(g.Conf.Pending) == 0 {
 			if c.mayRead(kind, g.Conf.Values) {
-				c.OK(g.show())
+				c.OK(c.withoutHidden(g.show()))
 			}
 			return
 		}
@@ -37,22 +37,37 @@ func guestConfig(kind cluster.GuestKind) func(*call) {
 		if c.mayRead(kind, g.Conf.Next()) {
 			next := cluster.JSONValues(kind, g.Conf.Next())
 			next["digest"] = g.Conf.Digest()
-			c.OK(next)
+			c.OK(c.withoutHidden(next))
 		}
 	}
 }
 
-// mayRead answers with an error if a container has environment variables that the caller may not change.
+// mayRead answers with an error if a container has environment variables that the caller may not change. Since 9.3, the host
+// leaves them out instead: see withoutHidden.
 // (pve-container: PVE::LXC#delete_read_restricted_options)
 func (c *call) mayRead(kind cluster.GuestKind, sections ...map[string]string) bool {
-	if kind != cluster.LXC || !slices.ContainsFunc(sections, func(values map[string]string) bool { return values["env"] != "" }) {
+	hasVariables := slices.ContainsFunc(sections, func(values map[string]string) bool { return values["env"] != "" })
+	if kind != cluster.LXC || !hasVariables || c.s.cluster.Version.Since93() {
 		return true
 	}
-	text := c.Rights().All("/vms/"+strconv.Itoa(c.VMID()), "VM.Config.Options")
+	text := c.refuseVariables()
 	if text != "" {
 		c.Forbid(text)
 	}
 	return text == ""
+}
+
+// refuseVariables returns why the caller may not read a container's environment variables, or "".
+func (c *call) refuseVariables() string {
+	return c.Rights().All("/vms/"+strconv.Itoa(c.VMID()), "VM.Config.Options")
+}
+
+// withoutHidden removes the environment variables from a config if the caller may not read them. The digest still covers them.
+func (c *call) withoutHidden(config map[string]any) map[string]any {
+	if config["env"] != nil && c.refuseVariables() != "" {
+		delete(config, "env")
+	}
+	return config
 }
 
 // setConfig is PUT config. It works without a task, and checks the digest if there is one.

@@ -119,9 +119,10 @@ func (d *destroy) check(t *cluster.Task) string {
 		// protected meanwhile keeps running.
 		plan = append(plan, cluster.Instant("stop", d.s.cluster.Pace.Power, d.forceStop))
 	}
+	onlyWarns := d.kind == cluster.QEMU || d.s.cluster.Version.Since93()
 	for i, volid := range g.Disks() {
 		plan = append(plan, cluster.Stage{
-			Name: cluster.StageFree + strconv.Itoa(i), Takes: d.s.cluster.Pace.Volume, SurvivesInterrupt: d.kind == cluster.QEMU,
+			Name: cluster.StageFree + strconv.Itoa(i), Takes: d.s.cluster.Pace.Volume, SurvivesInterrupt: onlyWarns,
 			Do: func(t *cluster.Task) string { return d.free(t, volid) },
 		})
 	}
@@ -182,7 +183,7 @@ func (d *destroy) findStray(t *cluster.Task) string {
 }
 
 // free removes a volume. The config is still complete and unlocked, so a task that ends here leaves only missing
-// volumes as a trace. A failure is a warning for VMs and ends the task for containers.
+// volumes as a trace. Before 9.3, a failure ends a container's task. Otherwise it is a warning.
 func (d *destroy) free(t *cluster.Task, volid string) string {
 	store, _, _ := strings.Cut(volid, ":")
 	if d.s.storages.Stores[store] == nil && !t.Interrupted && d.kind == cluster.QEMU {
@@ -212,12 +213,25 @@ func (d *destroy) freeAfterLock(st *storage.Storage, volid string) cluster.Stage
 	}}
 }
 
-// report returns the error with which a volume's failure ends the task. A VM's task only logs it.
+// report returns the error with which a volume's failure ends the task, or "" if the task only logs it.
 func (d *destroy) report(t *cluster.Task, volid, failure string) string {
-	if failure == "" || d.kind == cluster.LXC {
+	switch {
+	case failure == "":
+	case d.kind == cluster.LXC:
+		return d.s.reportContainerVolume(t, volid, failure)
+	default:
+		t.Warn("Could not remove disk '" + volid + "', check manually: " + failure)
+	}
+	return ""
+}
+
+// reportContainerVolume handles a container's volume that can't be deleted. Since 9.3, the task goes on with a warning.
+// (pve-container: PVE::LXC#destroy_lxc_container)
+func (s *Guests) reportContainerVolume(t *cluster.Task, volid, failure string) string {
+	if !s.cluster.Version.Since93() {
 		return failure
 	}
-	t.Warn("Could not remove disk '" + volid + "', check manually: " + failure)
+	t.Warn("failed to delete mountpoint volume " + volid + ": " + failure)
 	return ""
 }
 

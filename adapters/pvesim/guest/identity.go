@@ -121,16 +121,33 @@ func (r *restore) adoptIdentity(t *cluster.Task, g *Guest) {
 	}
 }
 
-// recordDestroyed records the VMID as used before a destroy starts. Only with next-id's unique does a failure stop the destroy.
+// recordDestroyed records the VMID as used before a destroy starts.
 func (s *Guests) recordDestroyed(n *cluster.Node, kind cluster.GuestKind, vmid int) (failure string) {
+	if failure := s.refuseToRecord(n, vmid); failure != "" {
+		return fmt.Sprintf("unable to destroy %s %d - %s", kind.Word(), vmid, failure)
+	}
 	if n.Quorate {
 		s.cluster.RecordUsedVMID(vmid)
+	}
+	return ""
+}
+
+// UsedVMIDsLock is the cluster-wide lock of the list of used VMIDs.
+var UsedVMIDsLock = cluster.LockKey{Name: "file-virtual-guest_used-guest-ids"}
+
+// refuseToRecord returns why a VMID can't be recorded as used, or "". Only with next-id's unique does that stop a call.
+// (pve-guest-common: PVE::GuestID#register_used_id)
+func (s *Guests) refuseToRecord(n *cluster.Node, vmid int) string {
+	var cause string
+	switch {
+	case !s.cluster.NextIDRule().Unique:
+		return ""
+	case !n.Quorate:
+		cause = "no quorum!"
+	case s.cluster.Locks.At(UsedVMIDsLock).Held():
+		cause = "got lock request timeout"
+	default:
 		return ""
 	}
-	if !s.cluster.NextIDRule().Unique {
-		return ""
-	}
-	return fmt.Sprintf("unable to destroy %s %d - unable to record guest ID %d as used - "+
-		"cfs-lock 'file-virtual-guest_used-guest-ids' error: no quorum!",
-		kind.Word(), vmid, vmid)
+	return fmt.Sprintf("unable to record guest ID %d as used - cfs-lock '%s' error: %s", vmid, UsedVMIDsLock.Name, cause)
 }

@@ -114,6 +114,10 @@ func guestPending(kind cluster.GuestKind) func(*call) {
 			}
 		}
 
+		if c.refuseVariables() != "" {
+			delete(byKey, "env")
+		}
+
 		rows := []map[string]any{}
 		for _, key := range slices.Sorted(maps.Keys(byKey)) {
 			rows = append(rows, byKey[key])

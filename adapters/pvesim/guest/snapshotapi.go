@@ -161,7 +161,7 @@ func createSnapshot(kind cluster.GuestKind) func(*call) {
 	}
 }
 
-// deleteSnapshot checks nothing before the task, like rollback.
+// deleteSnapshot checks nothing before the task.
 func deleteSnapshot(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		j := c.snapshotJob(kind)
@@ -174,14 +174,33 @@ func rollback(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		j := c.snapshotJob(kind)
 		j.start = c.On("start")
-		if j.start {
-			if text := c.Rights().All("/vms/"+strconv.Itoa(j.vmid), "VM.PowerMgmt"); text != "" {
-				c.Forbid(text)
+
+		needsPower := j.start
+		if c.s.cluster.Version.Since93() {
+			if kind == cluster.QEMU && c.theSnapshot(kind, j.name) == nil {
 				return
 			}
+			needsPower = j.changesPower(c.s.GuestOn(c.Node, kind, j.vmid))
 		}
+		if text := c.Rights().All("/vms/"+strconv.Itoa(j.vmid), "VM.PowerMgmt"); needsPower && text != "" {
+			c.Forbid(text)
+			return
+		}
+
 		c.s.tasks.Fork(c.Call, kind.Prefix()+"rollback", strconv.Itoa(j.vmid), j.rollback()...)
 	}
+}
+
+// changesPower reports whether a rollback changes whether a guest runs. The guest may be nil.
+// (qemu-server: PVE::API2::Qemu#rollback, pve-container: PVE::API2::LXC::Snapshot#rollback)
+func (j *snapshotJob) changesPower(g *Guest) bool {
+	if g == nil {
+		return j.start
+	}
+
+	sn := g.Conf.Snapshot(j.name)
+	runsAfterwards := j.start || (sn != nil && sn.VMState != "")
+	return runsAfterwards != g.Running
 }
 
 func (c *call) snapshotJob(kind cluster.GuestKind) *snapshotJob {

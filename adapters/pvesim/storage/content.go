@@ -308,17 +308,27 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	return ""
 }
 
-// WipeFreed overwrites a volume that a task has freed, if its storage has saferemove. That is a second task without an id, under the
-// first one's credential. (pve-storage: PVE::Storage#vdisk_free)
+// WipeFreed overwrites a volume that a task has freed, if its storage has saferemove, or since 9.3, discards it. That is a second task
+// without an id, under the first one's credential. (pve-storage: PVE::Storage#vdisk_free, LVMPlugin#free_lvm_volumes_locked)
 func (s *Storages) WipeFreed(t *cluster.Task, st *Storage, name string) {
-	if st == nil || st.Type != "lvm" || !st.SafeRemove {
+	if st == nil || st.Type != "lvm" {
+		return
+	}
+
+	var action string
+	switch {
+	case st.SafeRemove:
+		action = "zero-out"
+	case cluster.Option(st.Options["on-volume-remove"], "discard") == "1" && s.cluster.Version.Since93():
+		action = "discard (TRIM)"
+	default:
 		return
 	}
 
 	// The data have another name until then.
 	s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(),
 		cluster.Instant(cluster.StageZero, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-			t.Print("zero-out data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
+			t.Print(action + " data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
 			t.Print("successfully removed volume " + name + " (" + st.group() + "/del-" + name + ")")
 			return ""
 		}))

@@ -101,6 +101,9 @@ func storageContent(c *call) {
 		row := c.s.contentRow(st, v)
 		if c.s.cluster.Version.Since93() {
 			content, _ := row["content"].(string)
+			if !st.Allows(content) {
+				continue // older hosts hide it too, which their simulation leaves out (pve-storage: PVE::Storage#volume_list)
+			}
 			row["vtype"] = volumeType(content, v.name)
 		}
 		otherContent := c.Has("content") && row["content"] != c.Params["content"]
@@ -155,6 +158,7 @@ func (c *call) seesVolume(st *Storage, v *Volume) bool {
 }
 
 // contentRow returns the list entry of a volume. The content type of a disk depends on the kind of the guest that has the VMID now.
+// Since 9.3, a folder always counts as a container's.
 func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 	m := map[string]any{"volid": st.VolID(v), "format": v.Format, "size": v.Size, "content": v.Content}
 	if !s.isActive(st, v) {
@@ -170,7 +174,8 @@ func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 
 	if v.Content == "images" || v.Content == "rootdir" {
 		m["content"] = "images"
-		if ref, there := s.cluster.FindGuest(v.VMID); there && ref.Kind == cluster.LXC {
+		ref, there := s.cluster.FindGuest(v.VMID)
+		if (there && ref.Kind == cluster.LXC) || (v.Format == "subvol" && s.cluster.Version.Since93()) {
 			m["content"] = "rootdir"
 		}
 		if st.FileBased() {

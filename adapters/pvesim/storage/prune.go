@@ -93,8 +93,14 @@ func periodOf(v *Volume, option string) string {
 	return at.Format(layouts[option])
 }
 
-// previewPruning is GET prunebackups. Unlike the list of a storage's content, it shows every backup to the caller.
+// previewPruning is GET prunebackups. Unlike the list of a storage's content, it shows every backup to the caller. Since 9.3, it
+// needs the rights to prune.
 func previewPruning(c *call) {
+	if refusal := c.refusePruning(); refusal != "" && c.s.cluster.Version.Since93() {
+		c.Forbid(refusal)
+		return
+	}
+
 	id := c.Params["storage"]
 	st := c.s.Stores[id]
 	text := c.s.Usable(id, c.Node)
@@ -136,18 +142,28 @@ func previewPruning(c *call) {
 	c.OK(rows)
 }
 
+// refusePruning returns why the caller may not prune, or "".
+// (pve-storage: PVE::API2::Storage::PruneBackups#assert_prune_permission)
+func (c *call) refusePruning() string {
+	object, r := "/storage/"+c.Params["storage"], c.Rights()
+	forAll := r.All(object, "Datastore.Allocate")
+	if c.VMID() == 0 || (forAll == "" && c.s.cluster.Version.Since93()) {
+		return forAll
+	}
+	return cmp.Or(r.All(object, "Datastore.AllocateSpace"), r.All("/vms/"+strconv.Itoa(c.VMID()), "VM.Backup"))
+}
+
 // pruneBackups is DELETE prunebackups.
 func pruneBackups(c *call) {
-	store, vmid := c.Params["storage"], c.VMID()
-	r := c.Rights()
-	refusal, id := r.All("/storage/"+store, "Datastore.Allocate"), store
-	if vmid != 0 {
-		refusal = cmp.Or(r.All("/storage/"+store, "Datastore.AllocateSpace"), r.All("/vms/"+strconv.Itoa(vmid), "VM.Backup"))
-		id = strconv.Itoa(vmid) + "@" + store
-	}
-	if refusal != "" {
+	if refusal := c.refusePruning(); refusal != "" {
 		c.Forbid(refusal)
 		return
+	}
+
+	store, vmid := c.Params["storage"], c.VMID()
+	id := store
+	if vmid != 0 {
+		id = strconv.Itoa(vmid) + "@" + store
 	}
 	c.s.tasks.Fork(c.Call, "prunebackups", id, c.s.tasks.StartStage(),
 		cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
