@@ -78,7 +78,7 @@ type Observed struct {
 	Pool     *PoolSeen     `json:"pool,omitempty"`
 	Disk     *DiskSeen     `json:"disk,omitempty"`
 
-	// RetentionFull means that the host would refuse another backup of the guest, unless it lifts the retention. Never recorded.
+	// RetentionFull means that the host may refuse another backup of the guest, unless it lifts the retention. Never recorded.
 	RetentionFull bool `json:"-"`
 
 	// Recreated is why the container may not be the one that was ordered. Only set if nothing else would show that, and never recorded.
@@ -116,9 +116,9 @@ type ConfigSeen struct {
 	// Fingerprint is a digest of the configuration. It leaves out what backups and snapshots change, and the marks of the
 	// recycle bin: protection, autostart and writ's line in the notes.
 	Fingerprint string
-	// FingerprintBeforeUID is the Fingerprint without the uid and rtime. Empty if the guest has none.
-	FingerprintBeforeUID string
-	Autostart            bool
+	// EarlierFingerprints are those without the uid and rtime, and without a container's environment variables.
+	EarlierFingerprints []string
+	Autostart           bool
 	// Drives has the sizes that the configuration states; nil if it wasn't read.
 	Drives DriveSizes
 	// Others lists the volumes in the configuration that aren't the guest's own, sorted.
@@ -152,10 +152,10 @@ type ConfigSeen struct {
 	ShutdownTimeout *int
 }
 
-// Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid isn't a change. If the guest had
-// one then, the fingerprint covers it.
+// Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid isn't a change, and neither
+// is seeing variables that were hidden. If the guest had a uid then, or its variables were read, the fingerprint covers them.
 func (c ConfigSeen) Matches(fingerprint string) bool {
-	return c.Fingerprint == fingerprint || (c.FingerprintBeforeUID != "" && c.FingerprintBeforeUID == fingerprint)
+	return c.Fingerprint == fingerprint || slices.Contains(c.EarlierFingerprints, fingerprint)
 }
 
 // SnapshotSeen is the observed state of a snapshot.

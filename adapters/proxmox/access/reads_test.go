@@ -23,7 +23,7 @@ var (
 // releasedRights grants the token and the service user the rights that earlier versions set up for destroys.
 func releasedRights(r *proxmoxtest.ClassRig) {
 	r.T.Helper()
-	r.SetUp(destroys)
+	r.SetUpWithoutUpgrade(destroys)
 	r.Sim.AddRole("WritLookGuests", "VM.Audit", "VM.Backup", "VM.Config.Disk")
 	r.Sim.AddRole("WritLookStorages", "Datastore.AllocateSpace", "Datastore.Audit")
 	r.Sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Config.Options")
@@ -111,7 +111,7 @@ func TestContainersWithEnvAreRead(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *proxmoxtest.ClassRig){
 		"beside a destroy": func(t *testing.T, r *proxmoxtest.ClassRig) {
 			t.Helper()
-			r.SetUp(map[op.Class]access.Reach{op.GuestDestroy: {Pools: []string{"team"}}})
+			r.SetUpWithoutUpgrade(map[op.Class]access.Reach{op.GuestDestroy: {Pools: []string{"team"}}})
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Pool = "team" })
 			r.Sim.EditGuest(471, map[string]string{"mp0": "local-lvm:vm-107-disk-1,mp=/data"})
 			if seen, why := r.Look(proxmoxtest.OfVM); len(seen.NotSeen) > 0 || !strings.Contains(why, "lxc/471 mp0") {
@@ -122,12 +122,12 @@ func TestContainersWithEnvAreRead(t *testing.T) {
 		},
 		"beside a deleted volume": func(t *testing.T, r *proxmoxtest.ClassRig) {
 			t.Helper()
-			r.SetUp(map[op.Class]access.Reach{op.VolumeDelete: {}})
+			r.SetUpWithoutUpgrade(map[op.Class]access.Reach{op.VolumeDelete: {}})
 			r.Order(r.OneOf(op.VolumeDelete)).Play().Want(t, "none", op.EffectDone)
 		},
 		"as the target, with a snapshot": func(t *testing.T, r *proxmoxtest.ClassRig) {
 			t.Helper()
-			r.SetUp(destroys)
+			r.SetUpWithoutUpgrade(destroys)
 			r.Guest(pvesim.LXC)
 			r.Sim.EditGuest(107, withEnv)
 			r.Sim.AddSnapshot(107, "before", "")
@@ -140,18 +140,65 @@ func TestContainersWithEnvAreRead(t *testing.T) {
 		},
 		"to be started": func(t *testing.T, r *proxmoxtest.ClassRig) {
 			t.Helper()
-			r.SetUp(map[op.Class]access.Reach{op.GuestStart: {Pools: []string{"team"}}})
+			r.SetUpWithoutUpgrade(map[op.Class]access.Reach{op.GuestStart: {Pools: []string{"team"}}})
 			r.Guest(pvesim.LXC, func(g *pvesim.Guest) { g.Pool = "team" })
 			r.Sim.EditGuest(107, withEnv)
 			r.Order(proxmoxtest.GuestIntent(op.GuestStart, pvesim.LXC)).Play().Want(t, "none", op.EffectDone)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
-				r.T = t
-				r.Neighbour(471, "pve1", pvesim.LXC, withEnv)
-				test(t, r)
+		for _, release := range []string{"9.2", "9.3"} {
+			t.Run(name+" on "+release, func(t *testing.T) {
+				proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
+					r.T = t
+					r.Add(r.Sim.Upgrade(release))
+					r.Neighbour(471, "pve1", pvesim.LXC, withEnv)
+					test(t, r)
+				})
 			})
+		}
+	}
+}
+
+// A container that waits has one of these fingerprints on record. Updates of writ and of the host must not look like changes.
+func TestFingerprintOnlyChangesWithVariables(t *testing.T) {
+	changed := map[string]string{"env": "PASSWORD=other"}
+	for name, c := range map[string]struct {
+		release       string
+		byToken       bool // as earlier versions read it
+		before, after map[string]string
+		same          bool
+	}{
+		"from before the host hid them": {release: "9.2", before: withEnv, same: true},
+		"from a token that saw none":    {release: "9.3", byToken: true, before: withEnv, same: true},
+		"from a token, without any":     {release: "9.2", byToken: true, same: true},
+		"untouched":                     {release: "9.3", before: withEnv, same: true},
+		"changed":                       {release: "9.3", before: withEnv, after: changed},
+		"changed after the update":      {release: "9.2", before: withEnv, after: changed},
+		"removed":                       {release: "9.3", before: withEnv, after: map[string]string{"env": ""}},
+		"added":                         {release: "9.3", after: withEnv},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			r.SetUpWithoutUpgrade(destroys)
+			r.Add(r.Sim.Upgrade(c.release))
+			r.Guest(pvesim.LXC)
+			r.Sim.EditGuest(107, c.before)
+
+			first := r.Host
+			if c.byToken {
+				first = r.Another(func(c *proxmox.Config) { c.ServiceUser, c.ServicePassword = "", "" })
+			}
+			before, err := first.ReadGuest(t.Context(), proxmoxtest.Target(op.LXC, 107))
+			r.Add(err)
+
+			r.Add(r.Sim.Upgrade("9.3"))
+			r.Sim.EditGuest(107, c.after)
+			now, err := r.Host.ReadGuest(t.Context(), proxmoxtest.Target(op.LXC, 107))
+			r.Add(err)
+
+			if got := now.Config.Matches(before.Config.Fingerprint); got != c.same {
+				t.Errorf("the fingerprint matches: got %t, want %t", got, c.same)
+			}
 		})
 	}
 }

@@ -52,7 +52,7 @@ func TestAttemptDestroys(t *testing.T) {
 			}
 			r.WantWrites("POST /access/ticket", "POST token 1", "PUT /access/acl", fmt.Sprintf("DELETE /nodes/pve2/%s/107", kind))
 			for _, q := range r.Sim.Requests()[r.Asked:] {
-				if q.Node != "pve2" {
+				if isLogin := strings.HasSuffix(q.Path, "/access/ticket"); q.Node != "pve2" && !isLogin { // a ticket is valid at every node
 					t.Errorf("%s %s went to %s, want the guest's node", q.Method, q.Path, q.Node)
 				}
 				if by := l.Credential; q.Method == "DELETE" && q.Auth != by {

@@ -42,7 +42,7 @@ func (c *GuestConfig) holdsForeignDisk(key string) bool {
 
 // fingerprintWithout returns the fingerprint that the configuration has once drives with foreign disks are detached.
 func (c *GuestConfig) fingerprintWithout(drives []string) string {
-	next := GuestConfig{Seen: c.Seen, Raw: maps.Clone(c.Raw)}
+	next := GuestConfig{Seen: c.Seen, Raw: maps.Clone(c.Raw), showsEnv: c.showsEnv}
 	for _, key := range slices.Sorted(slices.Values(drives)) {
 		delete(next.Raw, key)
 		if c.Seen.Type == op.LXC {

@@ -3,6 +3,7 @@ package inventory
 import (
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,7 +70,7 @@ func (d *driveSizes) MatchesWith(sizes map[string]int64, fingerprint string) boo
 		drive := strings.Replace(c.Option(key), "size="+c.DriveOption(key, "size"), "size="+strconv.FormatInt(size, 10), 1)
 		c.Raw[key], _ = jsontext.AppendQuote(nil, drive) // an error only reports invalid UTF-8
 	}
-	return c.fingerprint(d.notes) == fingerprint || c.BeforeUID().fingerprint(d.notes) == fingerprint
+	return slices.Contains(c.fingerprints(d.notes), fingerprint)
 }
 
 // DriveOption returns an option of a drive or mount point; empty if it isn't set.

@@ -17,6 +17,27 @@ import (
 // returns neither snapshots nor its special sections with a configuration.
 var ignoredOptions = []string{"digest", "lock", "parent", "snapstate", "protection", "onboot", "description"}
 
+// fingerprints returns the configuration's fingerprint, followed by those that the same guest may have on record: from before it
+// had a uid, and from a reader who couldn't see its environment variables.
+func (c *GuestConfig) fingerprints(notes GuestNotes) []string {
+	forms := []*GuestConfig{c}
+	if c.showsEnv {
+		hidden := *c
+		hidden.Raw, hidden.showsEnv = maps.Clone(c.Raw), false
+		delete(hidden.Raw, "env")
+		forms = append(forms, &hidden)
+	}
+
+	var all []string
+	for _, form := range forms {
+		all = append(all, form.fingerprint(notes))
+		if c.Seen.UID != "" {
+			all = append(all, form.BeforeUID().fingerprint(notes))
+		}
+	}
+	return all
+}
+
 // fingerprint returns op.ConfigSeen.Fingerprint. Ledgers hold fingerprints, so a change here strands the guests that wait.
 func (c *GuestConfig) fingerprint(notes GuestNotes) string {
 	sum := sha256.New()
@@ -36,6 +57,11 @@ func (c *GuestConfig) fingerprint(notes GuestNotes) string {
 			value = c.plainDrive(key)
 		}
 		_, _ = fmt.Fprintf(sum, "%q %q\n", key, value)
+	}
+
+	// Without this line, "no variables" would equal "hidden variables", and new ones wouldn't count as a change.
+	if c.showsEnv && c.Raw["env"] == nil {
+		_, _ = fmt.Fprintln(sum, "no env")
 	}
 	return hex.EncodeToString(sum.Sum(nil))
 }

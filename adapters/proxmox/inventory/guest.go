@@ -209,17 +209,23 @@ func (cl *Cluster) ReadConfigOf(ctx context.Context, node string, g op.Guest, qu
 }
 
 // PeekConfig reads a guest's configuration with one request to the target's node. It lists no storage and asks no other node, so
-// it lacks the status, and volumes whose names don't show their owner. Seen.Found is false if the guest isn't on that node.
+// it lacks the status, and volumes whose names don't show their owner. It needs no login, so its fingerprint may lack a container's
+// environment variables. Seen.Found is false if the guest isn't on that node.
 func (cl *Cluster) PeekConfig(ctx context.Context, target op.Target) (GuestConfig, error) {
 	g, err := GuestOf(target)
 	if err != nil {
 		return GuestConfig{}, err
 	}
-	c, err := cl.readConfig(ctx, target.Node, g, "")
-	switch {
-	case IsNoGuest(err, target.Node, g), isUnknownNode(err):
+	r, err := cl.getConfig(ctx, target.Node, g, api.GuestPath(target.Node, g)+"/config")
+	if IsNoGuest(err, target.Node, g) || isUnknownNode(err) {
 		return GuestConfig{}, nil
-	case err != nil:
+	}
+
+	var c GuestConfig
+	if err == nil {
+		c, err = ParseGuestConfig(target.Node, g, r)
+	}
+	if err != nil {
 		return GuestConfig{}, fmt.Errorf("read %s: %w", target, err)
 	}
 	return c, nil
@@ -233,11 +239,11 @@ func (cl *Cluster) ReadDigest(ctx context.Context, node string, g op.Guest) (str
 
 func (cl *Cluster) readConfig(ctx context.Context, node string, g op.Guest, query string) (GuestConfig, error) {
 	path := api.GuestPath(node, g) + "/config" + query
-	r, err := cl.getConfig(ctx, node, g, path)
+	r, byUser, err := cl.getWholeConfig(ctx, node, g, path)
 	if err != nil {
 		return GuestConfig{}, err
 	}
-	c, err := ParseGuestConfig(node, g, r)
+	c, err := parseGuestConfig(node, g, r, byUser)
 	if err != nil {
 		return GuestConfig{}, fmt.Errorf("GET %s: %w", path, err)
 	}

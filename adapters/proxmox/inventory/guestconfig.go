@@ -25,6 +25,8 @@ type GuestConfig struct {
 	unclear     []string         // volumes whose names don't show their owner, until their storages are listed
 	OwnerErrors map[string]error // why a volume that counts as the guest's may not be
 	Owners      map[string]int   // of volumes that turned out to be another guest's
+
+	showsEnv bool // it is a container's, and was read with the right to see its environment variables
 }
 
 var (
@@ -44,6 +46,10 @@ var (
 // ParseGuestConfig parses a guest's configuration. It lacks volumes that only snapshots refer to, such as
 // their memory.
 func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error) {
+	return parseGuestConfig(node, g, r, false)
+}
+
+func parseGuestConfig(node string, g op.Guest, r api.Reply, showsEnv bool) (GuestConfig, error) {
 	var raw map[string]jsontext.Value
 	if err := r.Decode(&raw); err != nil {
 		return GuestConfig{}, err
@@ -58,7 +64,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	}
 
 	notes := ReadNotes(text["description"])
-	c := GuestConfig{Raw: raw, Drives: make(map[string]string), Seen: op.Observed{
+	c := GuestConfig{Raw: raw, Drives: make(map[string]string), showsEnv: showsEnv, Seen: op.Observed{
 		Found: true, Node: node, Type: g.Type, VMID: g.VMID,
 		Name: text["name"], Digest: text["digest"], Lock: text["lock"],
 		WritID: writID(text["description"]), InBin: notes.InBin,
@@ -91,14 +97,13 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 		return GuestConfig{}, err
 	}
 
+	fingerprints := c.fingerprints(notes)
 	c.Seen.Config = op.ConfigSeen{
-		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
+		Fingerprint: fingerprints[0], EarlierFingerprints: fingerprints[1:],
+		Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
 		FenceLine: notes.Kept != "" && !notes.Stuck(), ProtectionOff: text["protection"] == "0",
 		ShutdownTimeout: shutdownTimeout(text["startup"]), Unprivileged: text["unprivileged"] == "1",
 		BackupSnapshot: g.Type == op.LXC && text["parent"] == "vzdump",
-	}
-	if c.Seen.UID != "" {
-		c.Seen.Config.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)
 	}
 
 	c.readNetworks(g.Type, text)

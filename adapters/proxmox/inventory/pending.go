@@ -41,7 +41,7 @@ func (cl *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) 
 
 // PendingOptions returns the options of a guest that have pending changes, sorted, even if it is running. A shutdown applies them.
 func (cl *Cluster) PendingOptions(ctx context.Context, node string, g op.Guest) ([]string, error) {
-	reply, err := cl.getConfig(ctx, node, g, pendingPath(Placement{Node: node, Guest: g}))
+	reply, _, err := cl.getWholeConfig(ctx, node, g, pendingPath(Placement{Node: node, Guest: g}))
 	if err != nil {
 		return nil, err
 	}

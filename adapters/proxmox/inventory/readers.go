@@ -193,8 +193,24 @@ func (cl *Cluster) GrantAdvice(privileges string) string {
 	return fmt.Sprintf("give %s %s", cl.Lister(), privileges)
 }
 
-// getConfig reads a path with a guest's configuration. The host refuses that of a container with environment variables unless
-// the caller has VM.Config.Options as well as VM.Audit (pve-container LXC.pm#delete_read_restricted_options).
+// A container's environment variables need VM.Config.Options as well as VM.Audit. Without that, older hosts refuse the whole
+// configuration, and newer ones silently leave the variables out (pve-container LXC.pm#delete_read_restricted_options).
+
+// getWholeConfig is getConfig for readers who must notice any change. It reads a container as the service user if that may see it,
+// and reports whether it did. After any other error it doesn't try the token, whose answer could look like a change.
+func (cl *Cluster) getWholeConfig(ctx context.Context, node string, g op.Guest, path string) (_ api.Reply, byUser bool, _ error) {
+	if g.Type == op.LXC && cl.UserReader != nil {
+		reply, err := cl.serviceUser().get(ctx, cl.At(node), path)
+		if !IsPrivilegeError(err) {
+			return reply, true, err
+		}
+	}
+
+	reply, err := cl.getConfig(ctx, node, g, path)
+	return reply, false, err
+}
+
+// getConfig reads a path with a guest's configuration. The answer may lack a container's environment variables.
 func (cl *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path string) (api.Reply, error) {
 	reply, err := cl.Get(ctx, cl.At(node), path)
 	if e := api.AsStatus(err); e == nil || e.Status != http.StatusForbidden || !strings.Contains(e.Text(), "VM.Config.Options") {

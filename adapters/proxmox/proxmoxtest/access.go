@@ -5,11 +5,20 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// SetUp runs the printed setup commands for some classes, and checks that the rights are exactly those needed.
+// SetUp runs the printed setup commands for some classes, and checks that the rights are exactly those needed. It first
+// upgrades the cluster to the newest release, which demands the most rights.
 func (r *ClassRig) SetUp(classes map[op.Class]access.Reach) {
+	r.T.Helper()
+	r.Add(r.Sim.Upgrade(hostversion.Newest.String()))
+	r.SetUpWithoutUpgrade(classes)
+}
+
+// SetUpWithoutUpgrade is SetUp on the cluster's present release.
+func (r *ClassRig) SetUpWithoutUpgrade(classes map[op.Class]access.Reach) {
 	r.T.Helper()
 	progress := func(string) {}
 	have, unread, err := r.Host.Access.ReadAccess(r.T.Context(), progress)

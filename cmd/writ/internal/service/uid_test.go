@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -125,6 +126,33 @@ func TestChangeThatComesWithFirstUIDStrandsGuest(t *testing.T) {
 			t.Errorf("the guest exists: %t; want it stranded: %+v", there, now.Wait)
 		}
 	})
+}
+
+func TestWaitingContainerIsOnlyStrandedIfItsVariablesChange(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	for name, after := range map[string]string{"untouched": "KEY=hunter2", "changed": "KEY=hunter3"} {
+		t.Run(name, func(t *testing.T) {
+			onShortWaitSite(t, func(t *testing.T, s *binSite) {
+				s.addOldGuest(pvesim.LXC, recycledVMID)
+				s.sim.EditGuest(recycledVMID, map[string]string{"env": "KEY=hunter2"})
+				r := s.orderDestroy(pvesim.LXC, recycledVMID)
+
+				s.must(s.sim.Upgrade("9.3"))
+				s.sim.EditGuest(recycledVMID, map[string]string{"env": after})
+				if now, there := s.afterItsDay(r, recycledVMID); there != (name == "changed") {
+					t.Errorf("the guest exists: %t: %+v", there, now.Wait)
+				}
+
+				for e, err := range s.service.Store.ReadAll(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+					s.must(err)
+					if strings.Contains(string(e.Data), "hunter") {
+						t.Errorf("%s has a variable's value", e.Type)
+					}
+				}
+			})
+		})
+	}
 }
 
 func TestRecreatedContainerIsNotTheOneThatWaits(t *testing.T) {
