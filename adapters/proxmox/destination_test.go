@@ -192,6 +192,9 @@ func TestLackOfRoomRefusesThickStorageAndWarnsOfThin(t *testing.T) {
 		"enough room":                     {pvesim.QEMU, "local-lvm", thick, 1, ""},
 		"a machine's old disk goes first": {pvesim.QEMU, "san", thick, 99, ""},
 		"unless it is overwritten":        {pvesim.QEMU, "san", pvesim.Storage{Type: "lvm", SafeRemove: true}, 99, "don't fit"},
+		"or discarded":                    {pvesim.QEMU, "san", discarding("1"), 99, "don't fit"},
+		"discarded, with room for both":   {pvesim.QEMU, "san", discarding("1"), 1, ""},
+		"not discarded":                   {pvesim.QEMU, "san", discarding("0"), 99, ""},
 		"a container's goes last":         {pvesim.LXC, "san", thick, 99, "loses its configuration"},
 	} {
 		withBackupServer(t, func(t *testing.T, r *serverRig) {
@@ -211,6 +214,10 @@ func TestLackOfRoomRefusesThickStorageAndWarnsOfThin(t *testing.T) {
 			}
 		})
 	}
+}
+
+func discarding(value string) pvesim.Storage {
+	return pvesim.Storage{Type: "lvm", Options: map[string]string{"on-volume-remove": "discard=" + value}}
 }
 
 func TestFailedListOfGuestsOwnDisksNamesWayAround(t *testing.T) {

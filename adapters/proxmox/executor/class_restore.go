@@ -133,7 +133,8 @@ func beforeRestoreFork(t Attempt) []api.Pattern {
 		`missing privileges to access \S+`,
 		badVolumeName,
 		`unable to use volume [^\n]+ - content type needs to be 'backup'`,
-		`unable to restore (?:VM|CT) `+id+` - (?:VM|CT) `+id+` already exists on node '[A-Za-z0-9-]+'`,
+		`unable to restore (?:VM|CT) `+id+` - (?:VM|CT) `+id+` already exists(?: on node '[A-Za-z0-9-]+')?`,
+		`unable to restore (?:VM|CT) `+id+` - unable to record guest ID `+id+` as used[^\n]*`, // with next-id's unique
 		`unable to restore (?:VM|CT) `+id+` - (?:VM|CT) is locked \([a-z-]+\)`,
 		`unable to restore (?:VM|CT) `+id+` - protection mode enabled`,
 		`unable to restore (?:VM|CT) `+id+` - can't lock file '[^'\n]+' - got timeout`,

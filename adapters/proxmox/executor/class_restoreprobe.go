@@ -23,10 +23,17 @@ var restoreTaskTexts = api.WholeTexts(
 	`unable to restore CT [0-9]+ - volume '[^'\n]+' does not exist`,
 	`unable to restore CT [0-9]+ - ERROR: archive contains no configuration file`,
 	`unable to restore CT [0-9]+ - can't overwrite running container`,
+	`unable to restore CT [0-9]+ - protection mode enabled`,
 	otherGuestsBackup,
 	`can't lock file '/var/lock/qemu-server/lock-[0-9]+\.conf' - got timeout`,
-	`can't lock file '/run/lock/lxc/pve-config-[0-9]+\.lock' - got timeout`,
+	containerLockTimeout,
 )
+
+// containerLockTimeout can hide an error that came after the old volumes went: the task then fails to unlock the container, and
+// only reports that (pve-container API2/LXC.pm#create_vm).
+const containerLockTimeout = `can't lock file '/run/lock/lxc/pve-config-[0-9]+\.lock' - got timeout`
+
+var containerLockTimeouts = api.WholeTexts(containerLockTimeout)
 
 // lateRestoreTexts can also come after the old guest is gone. The host activates volumes again later, and checks the rights
 // for a machine's networks and devices once more at the very end (qemu-server QemuServer.pm#restore_vma_archive).
@@ -38,7 +45,7 @@ var lateRestoreTexts = api.WholeTexts(
 )
 
 // otherGuestsBackup is how 9.3 refuses a backup with another uid. It should come before any change (pve-guest-common
-// GuestIdentity.pm#prepare_restore), but that is only confirmed for containers. So it counts as late, and the guest's state decides.
+// GuestIdentity.pm#prepare_restore), but only the guest's state proves that. So it counts as late.
 const otherGuestsBackup = `(?:unable to restore (?:VM|CT) [0-9]+ - )?backup belongs to another guest: [^\n]*`
 
 // probeRestore finds out what a restore did. The host first locks the guest (create). For a machine, it then replaces the
@@ -56,6 +63,10 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 		return host.Finding{}, err
 	}
 	s.noteReplacement("create")
+
+	if decided && f.Evidence.Effect == op.EffectNone && s.Gone == "" && api.MatchAny(containerLockTimeouts, p.ExitStatus) {
+		decided = hasAllVolumes(ctx, p, s.Now.Node)
+	}
 
 	mayBeLate := api.MatchAny(lateRestoreTexts, p.ExitStatus)
 	p.failedBeforeEffect = decided && !mayBeLate
@@ -81,6 +92,12 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 			"what is left of the guest is a stub, without disks, and writ can't tell what caused that"), nil
 	}
 	return halfRestored(ctx, s)
+}
+
+// hasAllVolumes reports whether a node is proven to list each volume that the guest had at the announcement.
+func hasAllVolumes(ctx context.Context, p *Probe, node string) bool {
+	had := slices.DeleteFunc(slices.Clone(p.Before.Volumes), p.Before.IsMissing)
+	return len(p.Host.CheckVolumes(ctx, node, p.Guest.VMID, had).Present) == len(had)
 }
 
 // How people can repeat a failed restore. A restore over a guest on the host raises an alarm, but writ only restores over a guest
@@ -241,10 +258,8 @@ func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 		reasons = append(reasons,
 			fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockAdvice(p.Guest, s.Now.Node)))
 	}
-	if p.Guest.Type == op.QEMU {
-		reasons = append(reasons, fmt.Sprintf("writ can only replace or remove the stub once it has an identity: run %s on node %s",
-			inventory.NewIdentity(p.Guest.VMID), s.Now.Node))
-	}
+	reasons = append(reasons, fmt.Sprintf("writ can only replace or remove the stub once it has an identity: run %s on node %s%s",
+		inventory.NewIdentity(p.Guest), s.Now.Node, inventory.NewIdentityCaveat(p.Guest)))
 	residue, more := remainingVolumes(ctx, p, s.Now.Node, nil, true)
 	return partlyRestored(s, residue, append(reasons, more...)...)
 }

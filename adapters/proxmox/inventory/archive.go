@@ -60,8 +60,7 @@ func (a Archive) SpaceNeeded(p op.Params, on StorageUse) (needed int64) {
 }
 
 // SpaceFreed returns how many bytes a restore frees on a storage before it creates disks. Drives are the volumes of the present guest,
-// and sizes has the sizes of its own. A container's old volumes go last. With saferemove, a second task overwrites the old disks,
-// and the restore doesn't wait for it (pve-storage LVMPlugin.pm#free_image).
+// and sizes has the sizes of its own. A container's old volumes go last.
 func (a Archive) SpaceFreed(on string, defined []Storage, drives map[string]string, sizes map[string]int64) (freed int64) {
 	if a.Guest.Type != op.QEMU {
 		return 0
@@ -76,11 +75,18 @@ func (a Archive) SpaceFreed(on string, defined []Storage, drives map[string]stri
 		name, _, _ := strings.Cut(drives[key], ":")
 		old, isDefined := byName[name]
 		sharesRoom := old.relationTo(byName[on]) == sameBacking && old.ThinPool == byName[on].ThinPool
-		if isDefined && sharesRoom && !bool(old.SafeRemove) {
+		if isDefined && sharesRoom && !old.freesRoomLate() {
 			freed += sizes[drives[key]]
 		}
 	}
 	return freed
+}
+
+// freesRoomLate reports whether a second task overwrites or discards a removed volume, which keeps its room until then. A restore
+// doesn't wait for that task (pve-storage LVMPlugin.pm#free_lvm_volumes_locked).
+func (s Storage) freesRoomLate() bool {
+	discard, _ := Property(s.OnRemove, "discard")
+	return bool(s.SafeRemove) || plainBoolean(discard) == "1"
 }
 
 // archivedConfig returns the configuration inside a backup. The host reads the beginning of the archive.

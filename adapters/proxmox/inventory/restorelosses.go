@@ -44,8 +44,8 @@ func (cl *Cluster) ExpectedLosses(ctx context.Context, seen op.Observed, present
 		return losses, briefly(err)
 	}
 	if chain != "" {
-		losses = append(losses, fmt.Sprintf("newer hosts can't create the backup's qcow2 cloud-init drive on storage %s, "+
-			"which has snapshot-as-volume-chain: choose another storage", chain))
+		losses = append(losses, fmt.Sprintf("some versions of Proxmox VE can't create the backup's qcow2 cloud-init drive on storage %s, "+
+			"which has snapshot-as-volume-chain, and writ can't tell whether this one can: choose another storage", chain))
 	}
 
 	shortages, err := cl.thickShortages(ctx, seen, present, a, p)
@@ -56,8 +56,8 @@ func (cl *Cluster) ExpectedLosses(ctx context.Context, seen op.Observed, present
 // iSCSI fail, and other plugins may (pve-storage, #free_image of each plugin).
 var ignoresMissingVolume = []string{"dir", "nfs", "cifs", "cephfs", "glusterfs", "lvmthin", "zfspool"}
 
-// missingVolumeLosses describes the missing volumes at which a container's restore may fail. The host deletes the old volumes last, and
-// removes the whole container if that fails (pve-container LXC.pm#destroy_lxc_container).
+// missingVolumeLosses describes the missing volumes at which a container's restore may fail. The host deletes the old volumes last.
+// Before 9.3, it may remove the whole container if that fails (pve-container LXC.pm#destroy_lxc_container).
 func (cl *Cluster) missingVolumeLosses(ctx context.Context, seen op.Observed, p op.Params) (losses []string, _ error) {
 	if seen.Type != op.LXC {
 		return nil, nil
@@ -73,6 +73,12 @@ func (cl *Cluster) missingVolumeLosses(ctx context.Context, seen op.Observed, p 
 		isIgnored := slices.Contains(ignoresMissingVolume, st.StorageOf(volid).Type)
 		return !seen.IsMissing(volid) || isIgnored || slices.Contains(reusable, volid)
 	})
+
+	if len(undeletable) > 0 {
+		if onlyWarns, _ := cl.Has93(ctx, seen.Node); onlyWarns { // an unknown version counts as an old one
+			undeletable = nil
+		}
+	}
 
 	const loss = "the container is missing %s, and %s: restore to a free VMID"
 	if len(reusable) > 0 {

@@ -39,6 +39,8 @@ type Storage struct {
 	Shared    api.Flag `json:"shared"` // also set for types that are always shared
 	// SafeRemove means that thick LVM overwrites a removed volume before it frees the room.
 	SafeRemove api.Flag `json:"saferemove"`
+	// OnRemove lists what else thick LVM does to a removed volume before that, such as "discard=1".
+	OnRemove string `json:"on-volume-remove"`
 	// VolumeChains means that snapshots are chains of qcow2 images.
 	VolumeChains api.Flag `json:"snapshot-as-volume-chain"`
 	// Fingerprint is that of a backup server's certificate.

@@ -61,7 +61,7 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 		"expect.volumes": "--expect-volume ID for each, or --no-volumes",
 		"expect.smbios_uuid": "--expect-smbios-uuid, --expect-vmgenid or --expect-mac; " +
 			"a machine that has none of them gets a generation id on its node by " +
-			inventory.NewIdentity(f.what.QEMU),
+			inventory.NewIdentity(op.Guest{Type: op.QEMU, VMID: f.what.QEMU}),
 		"expect.name":         "--expect-name HOSTNAME",
 		"expect.macs":         "--expect-mac ADDRESS for each, or --no-macs",
 		"expect.digest":       "--expect-digest SHA1 or --expect-writ-id ID",
