@@ -172,3 +172,22 @@ func (h *Host) nodesWith(ctx context.Context, node, volid string) (map[string]bo
 	maps.DeleteFunc(state.Online, func(other string, _ bool) bool { return !storages[i].On(other) })
 	return state.Online, err
 }
+
+// RollbackNeedsPower reports whether a guest's node is known to demand VM.PowerMgmt for a rollback without start. Since 9.3 it does if
+// the rollback stops the guest, or starts it from a snapshot with RAM (qemu-server API2/Qemu.pm#rollback).
+func (h *Host) RollbackNeedsPower(ctx context.Context, in op.Intent) (bool, error) {
+	seen, err := h.ReadGuest(ctx, in.Target)
+	if err != nil || !seen.Found {
+		return false, err
+	}
+
+	snapshot, err := h.ReadSnapshot(ctx, seen.Node, *in.Target.Guest, in.Params.Snapshot)
+	if err != nil || snapshot == nil {
+		return false, err
+	}
+
+	if runs := seen.Status == "running"; runs == snapshot.Memory {
+		return false, nil
+	}
+	return h.Has93(ctx, seen.Node)
+}

@@ -51,7 +51,7 @@ const (
 	StrayBackup           // the backup's name doesn't
 	OthersArchive         // the archive is another guest's
 	StrayArchive          // the archive's name doesn't contain a VMID
-	InArchive             // the configuration in the archive has such devices
+	IfGrantable           // some ops need it, so the token gets it if the service user can grant it
 	RemovingStorages      // the op removes the storages on a pool (cleanup_config)
 	Starting              // the op starts the guest afterwards (start)
 	NewName               // a restore overrides a virtual machine's name
@@ -77,4 +77,10 @@ const seeBackups = "see backups"
 
 var seeDisks = Look{Object: "/vms", Privilege: "VM.Config.Disk", Must: true, Why: "see whether the disks of a guest are there"}
 
-var startAfterwards = Right{Privilege: "VM.PowerMgmt", On: OnGuest, When: Starting, Why: "start a guest after a restore or rollback"}
+const stopOrStart = "roll a running guest back, or start a guest after a restore or rollback"
+
+var (
+	startAfterwards = Right{Privilege: "VM.PowerMgmt", On: OnGuest, When: Starting, Why: stopOrStart}
+	// Newer hosts demand changePower for each rollback that stops or starts its guest (qemu-server API2/Qemu.pm#rollback).
+	changePower = Right{Privilege: "VM.PowerMgmt", On: OnGuest, When: IfGrantable, Why: stopOrStart}
+)

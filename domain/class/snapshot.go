@@ -21,7 +21,7 @@ var snapshotRollback = Description{
 	Takes:         TakesSince,
 	Stops:         "as by pulling the plug; it is not started again",
 	ChangesConfig: true,
-	Rights:        []Right{{Privilege: "VM.Snapshot.Rollback", On: OnGuest}, startAfterwards},
+	Rights:        []Right{{Privilege: "VM.Snapshot.Rollback", On: OnGuest}, startAfterwards, changePower},
 	Looks:         []Look{seeDisks},
 	Order:         "Roll back", Outcome: "rolled back", Button: "Rollback", Verb: "roll back",
 	Headline: "ROLL BACK to snapshot {snapshot}: {target}",

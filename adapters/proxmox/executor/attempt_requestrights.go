@@ -8,8 +8,8 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 )
 
-// rightsOf returns exactly the rights that the class's description requires for an attempt's token. Rights that depend
-// on the configuration in an archive come from Driver.ExtraRights and grantUse.
+// rightsOf returns exactly the rights that the class's description requires for an attempt's token. Further ones
+// come from Driver.ExtraRights and grantOptional.
 func rightsOf(t Attempt) []api.Right {
 	var rights []api.Right
 	for _, r := range t.Class.On(t.Target).Rights {
@@ -52,7 +52,7 @@ func (t Attempt) appliesTo(c class.Case) bool {
 		return t.query().Has("cores") || t.query().Has("sockets")
 	case class.RetentionFull:
 		return t.query().Has("prune-backups")
-	case class.InArchive:
+	case class.IfGrantable:
 	}
 	return false
 }

@@ -45,6 +45,8 @@ type tokenIssuer struct {
 	nodeTime   time.Time // before the token's creation; set by checkClock
 	nodeTimeAt time.Time // when that answer arrived
 	rereadAt   time.Time // by the node's clock; zero unless recheck has read the target
+
+	usersRights permissions // see allPermissions
 }
 
 func (h *Launcher) tokenIssuer(d *Driver, t Attempt, a host.Attempt) *tokenIssuer {
@@ -286,10 +288,8 @@ func (p *tokenIssuer) grantRights(ctx context.Context) error {
 			return err
 		}
 	}
-	if p.attempt.Class == op.RestoreOverwrite {
-		if err := p.grantUse(ctx); err != nil {
-			return err
-		}
+	if err := p.grantOptional(ctx); err != nil {
+		return err
 	}
 
 	var checks []func() error

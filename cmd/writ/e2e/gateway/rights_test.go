@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
@@ -212,4 +214,46 @@ func TestChangeWithTaskIsNotListedAsDone(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestRollbackNeedsRightToPowerWhereTheHostDemandsIt(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const guest = "/nodes/pve1/qemu/911"
+	for name, c := range map[string]struct {
+		node, front     string // their releases
+		running, memory bool
+		mayPower        bool
+		refused         bool
+	}{
+		"it stops the guest":       {node: "9.3", front: "9.3", running: true, refused: true},
+		"it starts the guest":      {node: "9.3", front: "9.3", memory: true, refused: true},
+		"the guest stays off":      {node: "9.3", front: "9.3"},
+		"the guest keeps running":  {node: "9.3", front: "9.3", running: true, memory: true},
+		"the caller has the right": {node: "9.3", front: "9.3", running: true, mayPower: true},
+		"only its node is new":     {node: "9.3", front: "9.2", running: true, refused: true},
+		"only its node is old":     {node: "9.2", front: "9.3", running: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				w := servicetest.NewWorld(t)
+				sitetest.NoError(t, w.Sim.Upgrade(c.front))
+				answerAlways(w, "GET", "/nodes/pve1/status", `{"pveversion":"pve-manager/`+c.node+`.1/0"}`)
+
+				w.Sim.PowerGuest(911, true)
+				awaitTask(w, w.Host, w.Call(w.Host, "POST", guest+"/snapshot", fmt.Sprintf("snapname=clean&vmstate=%d", cluster.Flag(c.memory))).Text())
+				w.Sim.PowerGuest(911, c.running)
+
+				privileges := []string{"VM.Snapshot.Rollback"}
+				if c.mayPower {
+					privileges = append(privileges, "VM.PowerMgmt")
+				}
+				a := pageWithOnly(w, "student", privileges...).call("POST", guest+"/snapshot/clean/rollback", "")
+
+				refused := strings.Contains(a.Message, "Permission check failed (/vms/911, VM.PowerMgmt)")
+				if asked := len(w.Requests()) > 0; refused != c.refused || asked == c.refused {
+					t.Errorf("got %s; people are asked: %t", a.Body, asked)
+				}
+			})
+		})
+	}
 }
