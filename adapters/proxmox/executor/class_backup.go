@@ -37,16 +37,16 @@ func offlineDriver() *Driver {
 	return d
 }
 
-// observeBackup reads the guest, and whether its retention is full. If that can't be read, the backup is still tried: it never
-// prunes, and the host says why it refuses.
+// observeBackup reads the guest, and whether its retention is full. A retention that can't be read counts as full: the
+// call then lifts it, which never prunes. A shared token usually lacks the right for that, so its backup is tried as it is.
 func observeBackup(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	seen, err := observeGuest(ctx, h, a)
 	if err != nil || !seen.Found {
 		return seen, err
 	}
-	if shelf, err := h.Shelf(ctx, seen.Node, a.Intent.Params.Storage, seen.VMID); err == nil {
-		seen.RetentionFull = shelf.Full()
-	}
+
+	shelf, unread := h.Shelf(ctx, seen.Node, a.Intent.Params.Storage, seen.VMID)
+	seen.RetentionFull = shelf.Full() || (unread != nil && h.UserReader != nil)
 	return seen, nil
 }
 

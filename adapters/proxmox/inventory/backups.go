@@ -146,16 +146,19 @@ func (cl *Cluster) backupsOn(
 	return found, ""
 }
 
-// A noPreviewError means that a backup server has refused the preview of a pruning. The host's own text reads as if writ had tried
-// to prune.
-type noPreviewError struct{}
+// A noPreviewError means that the preview of a pruning was refused. The host's own texts read as if writ had tried to prune.
+type noPreviewError string
 
-func (noPreviewError) Error() string {
-	return "the backup server hides their names from auditors if Proxmox VE may not delete backups, or during maintenance"
-}
+func (e noPreviewError) Error() string { return string(e) }
+
+const (
+	errHostHidesNames   noPreviewError = "Proxmox VE hides their names from auditors"
+	errServerHidesNames noPreviewError = "the backup server hides their names from auditors if Proxmox VE may not delete backups, " +
+		"or during maintenance"
+)
 
 // backupNames lists the backups of a guest, or of all if the VMID is 0, without their sizes. It asks for the preview of a
-// pruning that keeps everything, for which Datastore.Audit is enough (pve-storage API2/Storage/PruneBackups.pm#dryrun).
+// pruning that keeps everything. On older hosts, Datastore.Audit is enough for that (pve-storage API2/Storage/PruneBackups.pm#dryrun).
 func (cl *Cluster) backupNames(ctx context.Context, node, storage string, vmid int, need Need) ([]Volume, error) {
 	query := url.Values{"prune-backups": {"keep-all=1"}}
 	if vmid != 0 {
@@ -168,12 +171,15 @@ func (cl *Cluster) backupNames(ctx context.Context, node, storage string, vmid i
 	}
 	path := "/nodes/" + url.PathEscape(node) + "/storage/" + url.PathEscape(storage) + "/prunebackups?" + query.Encode()
 	err := cl.token().readBackups(ctx, backupRead{node, storage, path, need}, &marked)
-	if e := api.AsStatus(err); e != nil && e.Text() == "error pruning backups - check log" {
-		return nil, noPreviewError{}
-	}
-	if err != nil {
+	switch e := api.AsStatus(err); {
+	case e != nil && e.Text() == "error pruning backups - check log":
+		return nil, errServerHidesNames
+	case IsPrivilegeError(err):
+		return nil, errHostHidesNames
+	case err != nil:
 		return nil, err
 	}
+
 	rows := make([]Volume, len(marked))
 	for i, m := range marked {
 		rows[i] = m.Volume
@@ -250,7 +256,7 @@ func (cl *Cluster) readBackupAgain(ctx context.Context, node, volid string, into
 }
 
 // Shelf reads a guest's backups on a storage, with the retention that a backup on this node has by default. It lists no backups if
-// that keeps all. Datastore.Audit is enough.
+// that keeps all.
 func (cl *Cluster) Shelf(ctx context.Context, node, storage string, vmid int) (retention.Shelf, error) {
 	var defaults struct {
 		Rule string `json:"prune-backups"`
@@ -274,15 +280,11 @@ func (cl *Cluster) Shelf(ctx context.Context, node, storage string, vmid int) (r
 	return shelf, err
 }
 
-// shelfRows lists a guest's backups, including unfinished ones. On a backup server it avoids the preview, which needs the right to
-// prune.
+// shelfRows lists a guest's backups, including unfinished ones. It prefers the storage's content, because the preview may need the
+// right to prune.
 func (cl *Cluster) shelfRows(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
-	s, _ := cl.definitionOf(ctx, storage) // after an error here or below, the preview may still work
-	if s.IsBackupServer() {
-		sees, _ := cl.SeesBackups(ctx, storage, vmid)
-		if sees {
-			return cl.listInLane(ctx, node, storage, backupsQuery(vmid), Optional)
-		}
+	if sees, _ := cl.SeesBackups(ctx, storage, vmid); sees { // after an error, the preview may still work
+		return cl.listInLane(ctx, node, storage, backupsQuery(vmid), Optional)
 	}
 	return cl.backupNames(ctx, node, storage, vmid, Optional)
 }

@@ -47,7 +47,7 @@ func (s *Signer) Hidden() []op.PlanGap {
 }
 
 // claimedVolume falls back on the request's description of a volume that the signer can't list. If it can't, it returns cause.
-// For a backup, only the size comes from the request, unless a backup server refuses the preview.
+// For a backup, only the size comes from the request, unless the preview of a pruning is refused.
 func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, need Need, cause error) (*op.VolumeSeen, error) {
 	if cl.Signer == nil {
 		return nil, cause
@@ -74,7 +74,7 @@ func (cl *Cluster) claimedVolume(ctx context.Context, node, volid string, need N
 
 	v.Content, v.VMID = "backup", op.ParseVolumeName(name).BackupOwner
 	rows, err := cl.backupNames(ctx, node, storage, v.VMID, need)
-	if errors.Is(err, noPreviewError{}) {
+	if _, refused := errors.AsType[noPreviewError](err); refused {
 		cl.Signer.tolerates(cause, "whether "+volid+" is there")
 		return v, nil
 	}
