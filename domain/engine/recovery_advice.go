@@ -60,7 +60,7 @@ func (r *recovery) unreachableOn(t op.Target) (first *job.Ahead) {
 	for n, p := range r.parked {
 		blocks := p.target == t.Key() && p.mayStillAct && p.doubt.Cause == job.CauseUnreachable
 		if blocks && (first == nil || n < first.Nonce) {
-			first = &job.Ahead{Nonce: n, Node: p.node}
+			first = &job.Ahead{Nonce: n, Node: p.node, Hidden: p.doubt.Hidden != ""}
 		}
 	}
 	return first

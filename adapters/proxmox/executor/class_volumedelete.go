@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -205,6 +206,12 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	storage := p.Attempt.Target.Storage()
 	said := p.taskOutcome()
 	now, rows, err := p.Host.ReadVolume(ctx, p.Attempt.Node, p.Attempt.Target.Volume)
+
+	// On an older host, the container's destroy since the announcement would hide the volume too. So the task must also have succeeded.
+	_, unlisted := errors.AsType[*inventory.NotListedError](err)
+	if unlisted && p.taskSucceeded() && p.Host.StillListsAsContainers(ctx, *p.Before.Volume) {
+		err = nil
+	}
 
 	p.note(host.LooksChanged, "it can't be found as it was") // unless a later step knows better
 	switch {

@@ -46,7 +46,8 @@ func (cl *Cluster) listsType(ctx context.Context, storage, name string) error {
 }
 
 // listsDisksOf returns an error unless a storage lists the disks with a VMID. Their type follows the guest that has the VMID now:
-// without a guest, they count as a machine's (pve-storage Plugin.pm#list_volumes).
+// without a guest, they count as a machine's (pve-storage Plugin.pm#list_volumes). Newer hosts always count a folder as a container's,
+// but their version doesn't show that.
 func (cl *Cluster) listsDisksOf(ctx context.Context, storage string, vmid int) error {
 	s, err := cl.definitionOf(ctx, storage)
 	if err != nil {
@@ -69,10 +70,27 @@ func (cl *Cluster) listsDisksOf(ctx context.Context, storage string, vmid int) e
 	return nil
 }
 
-func notListed(storage, content string) error {
-	return fmt.Errorf("storage %s lacks the content %s, so it doesn't list such volumes, although they may be there: "+
-		"add that content to the storage",
-		storage, content)
+// A NotListedError means that a storage lacks the content type under which it may list a volume.
+type NotListedError struct{ storage, content string }
+
+func notListed(storage, content string) error { return &NotListedError{storage, content} }
+
+func (e *NotListedError) Error() string {
+	return fmt.Sprintf("storage %s lacks the content %s, so it doesn't list such volumes, although they may be there: "+
+		"add that content to the storage", e.storage, e.content)
+}
+
+// StillListsAsContainers reports whether a storage would still list a volume that it has listed as a container's, although no guest
+// has its VMID.
+func (cl *Cluster) StillListsAsContainers(ctx context.Context, v op.VolumeSeen) bool {
+	storage, _, _ := strings.Cut(v.ID, ":")
+	s, err := cl.definitionOf(ctx, storage)
+	if err != nil || v.Content != "rootdir" || !op.HoldsDisks(s.Content, op.LXC) {
+		return false
+	}
+
+	_, hasGuest, err := cl.FindVMID(ctx, v.VMID)
+	return err == nil && !hasGuest
 }
 
 // ListedName returns the id under which a storage lists a volume. Lists put a linked clone's base before its name, and

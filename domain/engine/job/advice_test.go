@@ -1,6 +1,8 @@
 package job_test
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -71,6 +73,24 @@ func TestAdviceWarnsBeforeEveryRestart(t *testing.T) {
 		if restarts != (cause == job.CauseLateCall) || (restarts && !strings.Contains(before, "no running task")) {
 			t.Errorf("%s: got %s", cause, said)
 		}
+	}
+}
+
+func TestAdviceOnlyBlamesANodeThatDoesNotAnswer(t *testing.T) {
+	o := inFlight(&op.TaskRunning{UPID: "UPID:1:"})
+	look := job.Doubt{Cause: job.CauseUnreachable}
+	var remembered job.Doubt
+
+	look.Note(job.Probed{Err: fmt.Errorf("probe: %w", &host.HiddenError{Err: errors.New("add that content")})})
+	remembered = remembered.Then(look)
+	if a := job.Advise(o, remembered); !strings.Contains(a.Why, "add that content") || strings.Contains(fmt.Sprint(a.Lines()), "answer") {
+		t.Errorf("with a hidden target: got %q", a.Lines())
+	}
+
+	look.Note(job.TaskAsked{Err: errors.New("timeout")})
+	remembered = remembered.Then(look)
+	if a := job.Advise(o, remembered); strings.Contains(a.Why, "add that content") {
+		t.Errorf("once the node is silent: got %q", a.Lines())
 	}
 }
 

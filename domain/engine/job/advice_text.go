@@ -109,6 +109,10 @@ func behindLostNode(ahead *Ahead, removed bool) Advice {
 		Next: fmt.Sprintf("Bring %s back. If it is lost for good, settle that operation: see `writ recovery show %.8s`.",
 			ahead.Node, string(ahead.Nonce)),
 	}
+	if ahead.Hidden {
+		a.Why = fmt.Sprintf("it is waiting for operation %.8s, whose result writ can't see", string(ahead.Nonce))
+		a.Next = fmt.Sprintf("See `writ recovery show %.8s`.", string(ahead.Nonce))
+	}
 	if removed {
 		a.Why = fmt.Sprintf("it is waiting for operation %.8s, whose node %s is no longer a member of the cluster",
 			string(ahead.Nonce), ahead.Node)
@@ -131,6 +135,10 @@ func (s *situation) explain() Advice {
 			a.Next = "Don't reconnect NODE with its old configuration. If it is off, check the target and its disks, and settle the operation. " +
 				"If it is on, the call may still be waiting there. " + explanations[CauseLateCall].Next
 		}
+	case s.Cause == CauseUnreachable && s.Hidden != "":
+		a.Why = "writ can't see the result: " + s.Hidden
+		a.Outlook = "writ checks the result once that is corrected."
+		a.Next = "Correct that. If you can't, check the target, and settle the operation."
 	case s.Cause == CauseStandby:
 		a.Why += " (" + s.Leader + ")"
 		a.Next = "Ask the leader."

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"errors"
 	"time"
 
 	"github.com/writ-pve/writ/domain/host"
@@ -39,6 +40,8 @@ type Doubt struct {
 	Detail string // the long evidence, for people
 	// Finding is from the last look. It is zero if that couldn't read the target.
 	Finding host.Finding
+	// Hidden says why the last look couldn't read the target although its node has answered; empty otherwise.
+	Hidden string
 
 	// Succeeded and Shown outlast their look, because a restore can hide an effect, and the host drops old tasks.
 	Succeeded bool         // the host has reported success
@@ -55,6 +58,8 @@ type Doubt struct {
 type Ahead struct {
 	Nonce op.Nonce
 	Node  string
+
+	Hidden bool // its node answers: see Doubt.Hidden
 }
 
 // Note adds what the result of a command shows.
@@ -65,10 +70,16 @@ func (d *Doubt) Note(in Result) {
 		d.Succeeded = d.Succeeded || doneAtOnce
 
 	case TaskAsked:
+		d.Hidden = ""
 		ended := in.Err == nil && in.Task.Phase == host.TaskEnded
 		d.Succeeded = d.Succeeded || (ended && host.Succeeded(in.Task.ExitStatus))
 
 	case Probed:
+		d.Hidden = ""
+		if hidden, ok := errors.AsType[*host.HiddenError](in.Err); ok {
+			d.Hidden = journal.FitText(hidden.Error())
+		}
+
 		if in.Err != nil {
 			in.Finding = host.Finding{}
 		}
@@ -91,6 +102,7 @@ func (d *Doubt) Then(later Doubt) Doubt {
 		next.Cause = later.Cause
 		next.Detail = later.Detail
 		next.Finding = later.Finding
+		next.Hidden = later.Hidden
 	}
 
 	next.Succeeded = d.Succeeded || later.Succeeded
