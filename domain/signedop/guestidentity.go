@@ -17,7 +17,7 @@ type GuestIdentity struct {
 	SMBIOSUUID string `json:"smbios_uuid,omitzero"`
 	// VMGenID identifies a virtual machine without a UUID, until it is rolled back or restored.
 	VMGenID string `json:"vmgenid,omitzero"`
-	// Name and MACs identify a container, which has no UUID.
+	// Name and MACs identify a container, which has no UUID. One without a network card needs UID and RTime.
 	Name string   `json:"name,omitzero"`
 	MACs []string `json:"macs,omitzero"`
 	// UID and RTime also distinguish a guest from one that was made or restored with the same values. Guests have them since
@@ -54,6 +54,10 @@ func identityOf(id op.Identity) (GuestIdentity, error) {
 
 // Same reports whether two identities belong to the same guest.
 func (g GuestIdentity) Same(o GuestIdentity) bool {
+	onlyByUID := g.Type == op.LXC && len(g.MACs) == 0
+	if onlyByUID && (g.UID != o.UID || g.RTime != o.RTime) {
+		return false
+	}
 	return op.CompareGuests(g.identity(), o.identity()).Identical()
 }
 
@@ -91,8 +95,10 @@ func (g GuestIdentity) check() error {
 		if err := checkHostText(g.Name); err != nil {
 			return fmt.Errorf("name: %w", err)
 		}
-		if len(g.MACs) == 0 || g.SMBIOSUUID != "" || g.VMGenID != "" {
-			return errors.New("macs: at least one is required, because a container is identified by its hostname and MAC addresses")
+		isRegistered := g.UID != "" && g.RTime != 0
+		if (len(g.MACs) == 0 && !isRegistered) || g.SMBIOSUUID != "" || g.VMGenID != "" {
+			return errors.New("macs: at least one is required, " +
+				"because a container without a uid and an rtime is identified by its hostname and MAC addresses")
 		}
 		if err := checkList("macs", g.MACs, checkMAC); err != nil {
 			return err

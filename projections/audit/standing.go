@@ -186,7 +186,8 @@ func expectsGuest(doc signedop.Document, id signedop.GuestIdentity) bool {
 		return id.SMBIOSUUID == doc.Expect.SMBIOSUUID && (id.SMBIOSUUID != "" || sameGeneration)
 	}
 	sameMACs := slices.Equal(slices.Sorted(slices.Values(id.MACs)), slices.Sorted(slices.Values(doc.Expect.MACs)))
-	return id.Name == doc.Expect.Name && len(id.MACs) > 0 && sameMACs
+	registered := id.UID != "" && id.RTime != 0 && id.UID == doc.Expect.UID && id.RTime == doc.Expect.RTime
+	return id.Name == doc.Expect.Name && (len(id.MACs) > 0 || registered) && sameMACs
 }
 
 // lifts reports whether an op's standing order lists its guest under kept, and was signed and added after a keep.

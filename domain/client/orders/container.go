@@ -9,13 +9,14 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-const withoutNetworkCard = "standing orders recognise a container by its MAC address, and this one has no network card: " +
+const withoutNetworkCard = "standing orders recognise a container by its uid or MAC address, and this one has no uid and no network card: " +
 	"approve this request, and create such containers with a disconnected card (link_down=1)"
 
 // removeContainer is askPeople for the destroy of a container. Only a stopped guest can wait in the recycle bin, so force becomes a
 // stop, and then a removal without force.
 func (d *Desk) removeContainer(ctx context.Context, p preparation) error {
-	if len(p.call.seen.MACs) == 0 && p.call.kept == nil && (!p.call.by.Page || p.verdict.cover != nil) {
+	unidentified := len(p.call.seen.MACs) == 0 && p.call.seen.RTime == 0 // only a guest with a uid has an rtime
+	if unidentified && p.call.kept == nil && (!p.call.by.Page || p.verdict.cover != nil) {
 		p.verdict = verdict{why: op.Because(withoutNetworkCard)}
 	}
 

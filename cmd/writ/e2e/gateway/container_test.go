@@ -148,3 +148,48 @@ func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
 		})
 	}
 }
+
+func TestStandingOrderCoversContainerWithOnlyAUID(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const container = "/nodes/pve1/lxc/300"
+	create := func(w *servicetest.World, at string) {
+		awaitTask(w, at, w.Call(at, "POST", "/nodes/pve1/lxc", "hostname=ci&ostemplate=local:vztmpl/a.tar.gz&rootfs=local-lvm:1&vmid=300").Text())
+		w.Call(at, "GET", container+"/config")
+	}
+
+	for name, c := range map[string]struct{ own, undo, replaced bool }{
+		"own": {own: true}, "read": {}, "with undo": {undo: true},
+		"own, but replaced": {own: true, replaced: true}, "read, but replaced": {replaced: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				var w *servicetest.World
+				if c.undo {
+					w = servicetest.NewUndoWorld(t)
+					w.AllowRemovals(toolToken, "14d")
+				} else {
+					w = servicetest.NewWorld(t)
+					w.Allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{Own: c.own}, 5, op.GuestDestroy)
+				}
+				upgradeHost(w)
+
+				create(w, map[bool]string{true: w.Gateway, false: w.Host}[c.own])
+				w.Call(w.Gateway, "GET", container+"/config")
+				if c.replaced {
+					w.Sim.DestroyGuest(300)
+					create(w, w.Host)
+				}
+
+				a := w.Call(w.Gateway, "DELETE", container)
+				if c.replaced {
+					if _, there := w.Sim.Guest(300); !there || !strings.HasPrefix(a.Status, "400") {
+						t.Errorf("got %+v, want a refusal for the next container", a)
+					}
+				} else if exit := w.Ended(a.Text()); exit != "OK" {
+					t.Errorf("got %s", exit)
+				}
+				w.WantSound()
+			})
+		})
+	}
+}
