@@ -21,13 +21,15 @@ type Shelf struct {
 
 // Full reports whether the host refuses another backup that may not prune. It adds up the rule's numbers, and doesn't count
 // protected backups (pve-manager VZDump.pm#exec_backup_task).
-func (s Shelf) Full() bool {
+func (s Shelf) Full() bool { return s.Limit() > 0 && len(s.unprotected()) >= s.Limit() }
+
+// Limit returns how many backups fill the shelf; 0 if it keeps all.
+func (s Shelf) Limit() (limit int) {
 	r, _ := parseRule(s.Rule) // the host has printed it
-	limit := 0
 	for _, n := range r.keep {
 		limit += n
 	}
-	return limit > 0 && len(s.unprotected()) >= limit
+	return limit
 }
 
 // AtRisk returns the backups that the next one may push out, newest first. Only keep-last says for certain which stay: the other

@@ -150,6 +150,12 @@ type refusalError struct {
 
 func (e *refusalError) Error() string { return e.words }
 
+// IsForbidden reports whether the host has refused an administrator's request for lack of a right.
+func IsForbidden(err error) bool {
+	refused, ok := errors.AsType[*refusalError](err)
+	return ok && refused.code == http.StatusForbidden
+}
+
 func refusal(method, path string, res *http.Response, wrong map[string]string) error {
 	var fields []string
 	for name, why := range wrong {

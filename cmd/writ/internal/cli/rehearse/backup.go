@@ -19,7 +19,7 @@ import (
 // This file has the steps of --backups. They get a machine of their own, because a rollback and a restore of one guest can't share
 // an approval: the first to run would change what people have signed for the other.
 
-// backupNotes, followed by the machine's random name, mark the rehearsal's own backup.
+// backupNotes, followed by the guest's random name, mark the rehearsal's own backups. The service's only has that name.
 const backupNotes = "Test backup of "
 
 // addMachineToRestore adds the machine for --backups.
@@ -64,32 +64,35 @@ func (h host) backups(ctx context.Context, e entry, vmid int) ([]volume, error) 
 	return rows, nil
 }
 
-// findBackup looks for the backup that the rehearsal has made of a guest, and sets g.backup.
-func (h host) findBackup(ctx context.Context, g *guest) error {
+// findBackups looks for the backups that the rehearsal has made of a guest, and sets g.backups.
+func (h host) findBackups(ctx context.Context, g *guest) error {
 	rows, err := h.backups(ctx, g.entry, g.Guest.VMID)
 	if err != nil {
 		return err
 	}
 
-	own := slices.IndexFunc(rows, func(v volume) bool {
-		return v.ID == g.backup || strings.TrimSpace(v.Notes) == backupNotes+g.Expect.Name
-	})
-
-	g.backup, g.backupUnknown = "", false
-	if own >= 0 {
-		g.backup = rows[own].ID
+	var own []string
+	for _, v := range rows {
+		named := strings.TrimPrefix(strings.TrimSpace(v.Notes), backupNotes) == g.Expect.Name
+		if named || slices.Contains(g.backups, v.ID) {
+			own = append(own, v.ID)
+		}
 	}
 
+	g.backups, g.backupUnknown = own, false
 	return nil
 }
 
+// backUp makes one more backup of a guest.
 func (d *drill) backUp(ctx context.Context, g *guest) error {
+	before := len(g.backups)
+
 	// A prune job counts all backups of a VMID together, so a new one could push out the last backup of a real guest.
-	others, err := d.host.backups(ctx, g.entry, g.Guest.VMID)
+	all, err := d.host.backups(ctx, g.entry, g.Guest.VMID)
 	if err != nil {
 		return failure("the storage's backups can't be listed, so none was made", err.Error())
 	}
-	if len(others) > 0 {
+	if slices.ContainsFunc(all, func(v volume) bool { return !slices.Contains(g.backups, v.ID) }) {
 		return failure("the guest's number has other backups by now, so none was made", "")
 	}
 
@@ -98,10 +101,14 @@ func (d *drill) backUp(ctx context.Context, g *guest) error {
 		return failure("the host's backup has failed", err.Error())
 	}
 
-	if err := d.host.findBackup(ctx, g); err != nil {
+	return d.checkOneMoreBackup(ctx, g, before)
+}
+
+func (d *drill) checkOneMoreBackup(ctx context.Context, g *guest, before int) error {
+	if err := d.host.findBackups(ctx, g); err != nil {
 		return err
 	}
-	if g.backup == "" {
+	if len(g.backups) != before+1 {
 		return failure("the storage doesn't list the backup with its notes", fmt.Sprintf("look for it on %s", g.Backups))
 	}
 
@@ -113,7 +120,7 @@ func (d *drill) requestRestore(ctx context.Context, g *guest) error {
 		return err
 	}
 
-	restore := op.Intent{Class: op.RestoreOverwrite, Params: op.Params{Archive: g.backup, Storage: g.Storage}}
+	restore := op.Intent{Class: op.RestoreOverwrite, Params: op.Params{Archive: g.backups[0], Storage: g.Storage}}
 
 	return d.requestApproval(ctx, g, stepRestore, client.Request{Intent: restore, Reason: reasonRestore})
 }
@@ -123,10 +130,10 @@ func (d *drill) checkRestore(ctx context.Context, g *guest) error {
 }
 
 func (d *drill) requestDeletion(ctx context.Context, g *guest) error {
-	if err := d.host.findBackup(ctx, g); err != nil {
+	if err := d.host.findBackups(ctx, g); err != nil {
 		return err
 	}
-	if g.backup == "" {
+	if len(g.backups) == 0 {
 		return skip("there is no backup", "")
 	}
 
@@ -137,9 +144,14 @@ func (d *drill) requestDeletion(ctx context.Context, g *guest) error {
 		return skip("the backup server refuses even a preview of pruning, so the storage's token probably may not delete", "")
 	}
 
-	deletion := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: g.Node, Volume: g.backup}}
+	for _, backup := range g.backups {
+		deletion := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: g.Node, Volume: backup}}
+		if err := d.requestApproval(ctx, g, stepDelete, client.Request{Intent: deletion, Reason: reasonDelete}); err != nil {
+			return err
+		}
+	}
 
-	return d.requestApproval(ctx, g, stepDelete, client.Request{Intent: deletion, Reason: reasonDelete})
+	return nil
 }
 
 // previewPruning returns an error if a backup server won't delete a guest's backups. Its preview deletes nothing, but needs the
@@ -149,7 +161,7 @@ func (h host) previewPruning(ctx context.Context, g *guest) error {
 		return nil
 	}
 
-	query := url.Values{"prune-backups": {"keep-all=1"}, "type": {"qemu"}, "vmid": {strconv.Itoa(g.Guest.VMID)}}
+	query := url.Values{"prune-backups": {"keep-all=1"}, "type": {string(g.Guest.Type)}, "vmid": {strconv.Itoa(g.Guest.VMID)}}
 
 	return h.Do(ctx, http.MethodGet, "/nodes/"+g.Node+"/storage/"+g.Backups+"/prunebackups", query, nil)
 }
@@ -170,13 +182,13 @@ func (d *drill) checkOrRepeatDeletion(ctx context.Context, g *guest) error {
 }
 
 func (d *drill) checkDeletion(ctx context.Context, g *guest) error {
-	notDone := d.awaitOp(ctx, g, stepDelete)
-	unlisted := d.host.findBackup(ctx, g) // also after a failure, to know what remains
+	notDone := d.awaitOps(ctx, g, stepDelete)
+	unlisted := d.host.findBackups(ctx, g) // also after a failure, to know what remains
 
 	if err := cmp.Or(notDone, unlisted); err != nil {
 		return err
 	}
-	if g.backup != "" {
+	if len(g.backups) > 0 {
 		return failure("the storage still lists the backup", "")
 	}
 
@@ -184,14 +196,14 @@ func (d *drill) checkDeletion(ctx context.Context, g *guest) error {
 }
 
 // mayHaveBackup reports whether a backup of the rehearsal may be on the storage.
-func (g *guest) mayHaveBackup() bool { return g.backup != "" || g.backupUnknown }
+func (g *guest) mayHaveBackup() bool { return len(g.backups) > 0 || g.backupUnknown }
 
 // nameRemainingBackup tells people what they must delete themselves.
 func (d *drill) nameRemainingBackup(g *guest) {
-	switch {
-	case g.backup != "":
-		d.say("The test backup %s remains. Delete it on its storage or backup server.", g.backup)
-	case g.backupUnknown:
+	for _, backup := range g.backups {
+		d.say("The test backup %s remains. Delete it on its storage or backup server.", backup)
+	}
+	if g.backupUnknown {
 		d.say("A test backup of %s may remain on %s.", g, g.Backups)
 	}
 }

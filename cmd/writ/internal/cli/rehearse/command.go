@@ -33,11 +33,14 @@ const long = `Tries writ on your own host, in about two minutes. Run it on the s
 It asks for an administrator's password, as writ setup does, and makes a tiny virtual machine on
 each storage that you choose. It adds a container if the node has a template. Each guest goes into
 the recycle bin, is kept, gets a snapshot, is rolled back, and is destroyed from the recycle bin.
+The machines are running when they are rolled back, if the node can start them.
 The running service does that under your policy, so people approve twice: all rollbacks together,
 and all destroys together. A step that the policy doesn't allow is skipped.
 
 With --backups, one more machine is backed up to that storage and restored, and its backup is
-deleted. The same two approvals cover that. Nothing is pruned, and no other backup is touched.
+deleted. If the storage keeps at most ten backups, one more container boots, fills that retention,
+and is backed up by the service. The same two approvals cover all that. Nothing is pruned, and no
+other backup is touched.
 
 Each step is judged by the host's own state. The table at the end has no names or addresses, so
 you can paste it into a bug report.
@@ -101,7 +104,7 @@ func newCommand(c *console.Console, version string, stepTimeout time.Duration) *
 	fl.StringVar(&f.config, "config", config.DefaultPath(),
 		"configuration file of the service; $"+config.PathVariable+" changes the default")
 	fl.StringSliceVar(&f.storages, "storage", nil, "storages to try, or all (default: ask, or one of each type without a terminal)")
-	fl.StringVar(&f.backups, "backups", "", "also try a backup to this storage, and its restore")
+	fl.StringVar(&f.backups, "backups", "", "also try backups to this storage, and a restore")
 	fl.StringVar(&f.node, "node", "", "node for the test guests (default: the one whose address writ uses)")
 	fl.StringVar(&f.pool, "pool", "", "resource pool for the test guests, if the policy grants guests by pool")
 	fl.BoolVar(&f.noContainer, "no-container", false, "make no container")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -50,12 +51,14 @@ func (d *drill) play(ctx context.Context) error {
 
 	d.runStep(ctx, stepRollback, "Requesting the rollbacks.", d.requestRollback)
 	d.runStep(ctx, stepRestore, "Requesting the restore.", d.requestRestore)
-	d.awaitApprovals(ctx, stepRollback, stepRestore)
+	d.runStep(ctx, stepRetention, "Filling a retention, and requesting one more backup.", d.requestFullBackup)
+	d.awaitApprovals(ctx, stepRollback, stepRestore, stepRetention)
 	d.runStep(ctx, stepRollback, "Waiting for the rollbacks.", d.checkRollback)
 	d.runStep(ctx, stepRestore, "Waiting for the restore.", d.checkRestore)
+	d.runStep(ctx, stepRetention, "Waiting for the backup.", d.checkFullBackup)
 
 	d.runStep(ctx, stepDestroy, "Requesting the removal of the test guests.", d.requestDestroy)
-	d.runStep(ctx, stepDelete, "Requesting the deletion of the backup.", d.requestDeletion)
+	d.runStep(ctx, stepDelete, "Requesting the deletion of the backups.", d.requestDeletion)
 	d.awaitApprovals(ctx, stepDelete, stepDestroy)
 	d.runStep(ctx, stepDestroy, "Waiting for the destroys.", d.checkDestroy)
 	d.runStep(ctx, stepDelete, "Waiting for the deletion.", d.checkOrRepeatDeletion)
@@ -212,7 +215,7 @@ func (d *drill) snapshot(ctx context.Context, g *guest) error {
 	if !able {
 		return skip("the storage has no snapshots for this type of guest", "")
 	}
-	if err := d.host.takeSnapshot(ctx, g, d.Now()); err != nil {
+	if err := d.host.runTask(ctx, g, d.Now(), "/snapshot", url.Values{"snapname": {snapshotName}}); err != nil {
 		return err
 	}
 	there, err := d.host.hasSnapshot(ctx, g)
@@ -241,6 +244,14 @@ func (d *drill) requestRollback(ctx context.Context, g *guest) error {
 		return err
 	}
 
+	// The rollback of a running guest needs more rights. A machine without a system is harmless to start, but needs KVM.
+	if g.Guest.Type == op.QEMU {
+		if err := d.host.runTask(ctx, g, d.Now(), "/status/start", nil); err != nil {
+			g.notStarted = true
+			d.paragraph(fmt.Sprintf("%s can't be started, so it is rolled back while stopped: %s", g, console.Plain(err.Error())))
+		}
+	}
+
 	return d.requestApproval(ctx, g, stepRollback, client.Request{
 		Intent: op.Intent{Class: op.SnapshotRollback, Params: op.Params{Snapshot: snapshotName}}, Reason: reasonRollback,
 	})
@@ -252,7 +263,7 @@ func (d *drill) checkRollback(ctx context.Context, g *guest) error {
 
 // checkUndone checks that a step has returned a guest to the state of its source, which is a snapshot or a backup.
 func (d *drill) checkUndone(ctx context.Context, g *guest, s step, source string) error {
-	if err := d.awaitOp(ctx, g, s); err != nil {
+	if err := d.awaitOps(ctx, g, s); err != nil {
 		return err
 	}
 	config, err := d.host.look(ctx, g)
@@ -274,6 +285,9 @@ func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
 	usesBin := g.allowed.hasBin && (skips || g.Backups == "")
 
 	config, err := d.host.look(ctx, g)
+	if err == nil {
+		err = d.host.stop(ctx, g, d.Now())
+	}
 	if err == nil && usesBin && config.Seen.InBin == "" {
 		err = d.putInBin(ctx, g)
 	}
@@ -294,7 +308,7 @@ func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
 }
 
 func (d *drill) checkDestroy(ctx context.Context, g *guest) error {
-	notDone := d.awaitOp(ctx, g, stepDestroy)
+	notDone := d.awaitOps(ctx, g, stepDestroy)
 	err := d.checkGone(ctx, g) // also after a failure, to know what remains
 	if notDone != nil {
 		return notDone

@@ -22,9 +22,11 @@ type entry struct {
 	StorageType string                 `json:"storage_type"`
 	At          time.Time              `json:"at"`
 
-	// Backups is the storage for the backup of the machine that is restored. It is empty for all other guests.
+	// Backups is the storage for the backups of the guests of --backups. It is empty for all other guests.
 	Backups     string `json:"backups,omitempty"`
 	BackupsType string `json:"backups_type,omitempty"`
+	// Retention is how many backups that storage keeps. It is only set for the container that fills it.
+	Retention int `json:"retention,omitempty"`
 }
 
 // newIdentity draws the name and the MAC address of a test guest.
@@ -42,13 +44,7 @@ func (e entry) is(seen op.Observed) bool { return seen.Found && e.Expect.Mismatc
 
 func (e entry) target() op.Target { return op.Target{Node: e.Node, Guest: &e.Guest} }
 
-func (e entry) steps() []step {
-	if e.Backups != "" {
-		return restoreSteps
-	}
-
-	return steps
-}
+func (e entry) steps() []step { return stepsOf(e.Backups != "", e.Retention) }
 
 func (e entry) String() string { return fmt.Sprintf("%s (%d)", e.Expect.Name, e.Guest.VMID) }
 
@@ -66,14 +62,16 @@ type guest struct {
 	gone    bool     // it was destroyed
 	volumes []string // at the last look
 	inBin   op.Nonce // the request that has put it into the recycle bin
-	pending map[step]*requests.OpRequest
+	pending map[step][]*requests.OpRequest
 
-	backup        string // the rehearsal's own, at the last look
-	backupUnknown bool   // one may have been made since that look
+	notStarted bool // the host couldn't start it for its rollback
+
+	backups       []string // the rehearsal's own, at the last look
+	backupUnknown bool     // one may have been made since that look
 }
 
 func newGuest(e entry) *guest {
-	return &guest{entry: e, results: make(map[step]verdict), pending: make(map[step]*requests.OpRequest)}
+	return &guest{entry: e, results: make(map[step]verdict), pending: make(map[step][]*requests.OpRequest)}
 }
 
 // settle records the result of a step, unless it has one.

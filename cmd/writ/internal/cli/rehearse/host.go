@@ -8,8 +8,10 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
@@ -18,7 +20,7 @@ import (
 )
 
 // This file has every change that the administrator's session makes to a guest: it creates one, takes a snapshot or a backup,
-// and sets the memory. None of them takes data away, and the gateway would pass them all.
+// sets the memory, and starts or stops it. None of them takes stored data away.
 
 // A host is Proxmox VE, as an administrator sees it.
 type host struct{ setup.Session }
@@ -29,7 +31,10 @@ const (
 	// The memory is changed after the snapshot or backup, so that there is something to undo. Both sizes are in MiB.
 	memoryInSnapshot = "32"
 	memoryAfterwards = "48"
+	memoryToBoot     = "256"
 	machineDisk      = "0.01" // GiB
+
+	tokenPrefix = "writ-rehearse-"
 )
 
 // create makes a guest. Without the parameter force, the host refuses a VMID that is in use. The network device is
@@ -39,6 +44,9 @@ func (h host) create(ctx context.Context, g *guest) error {
 	if g.Pool != "" {
 		form.Set("pool", g.Pool)
 	}
+	if g.Retention > 0 {
+		form.Set("memory", memoryToBoot)
+	}
 
 	if g.Guest.Type == op.LXC {
 		form.Set("hostname", g.Expect.Name)
@@ -46,7 +54,7 @@ func (h host) create(ctx context.Context, g *guest) error {
 		form.Set("ostemplate", g.template.ID)
 		form.Set("rootfs", fmt.Sprintf("%s:%d", g.Storage, g.template.gibibytes()))
 		form.Set("unprivileged", "1")
-		form.Set("ostype", "unmanaged") // it never starts, so the host needn't know its distribution
+		form.Set("ostype", "unmanaged") // it has no network, so the host needn't know its distribution
 	} else {
 		disk := g.Storage + ":" + machineDisk
 		if isFileBased(g.StorageType) {
@@ -100,7 +108,17 @@ func (h host) look(ctx context.Context, g *guest) (inventory.GuestConfig, error)
 // wasUsed reports whether people have started a test guest, given it another disk, or made it a template.
 func (h host) wasUsed(ctx context.Context, seen op.Observed) (bool, error) {
 	d, _, err := h.Reader.DescribeGuest(ctx, seen.VMID)
-	return !d.LastStart.IsZero() || len(seen.Volumes) > 1 || seen.Template, err
+	startedByPeople := !d.LastStart.IsZero() && !h.hasStartedLast(ctx, seen)
+	return startedByPeople || len(seen.Volumes) > 1 || seen.Template, err
+}
+
+// hasStartedLast reports whether a guest's newest start is proven to be a rehearsal's.
+func (h host) hasStartedLast(ctx context.Context, seen op.Observed) bool {
+	typ := map[op.GuestType]string{op.QEMU: "qmstart", op.LXC: "vzstart"}[seen.Type]
+	query := url.Values{"vmid": {strconv.Itoa(seen.VMID)}, "typefilter": {typ}, "source": {"all"}, "limit": {"1"}}
+
+	rows, err := h.Reader.ListTasks(ctx, seen.Node, query)
+	return err == nil && len(rows) > 0 && strings.Contains(rows[0].UPID, "!"+tokenPrefix)
 }
 
 // hasDisk reports whether the storage lists a volume that the guest had at the last look.
@@ -138,26 +156,39 @@ func (h host) changeMemory(ctx context.Context, g *guest) error {
 	return h.Do(ctx, http.MethodPut, api.GuestPath(g.Node, g.Guest)+"/config", form, nil)
 }
 
-// takeSnapshot takes a snapshot of a test guest.
+// runTask sends a call below a test guest's path, such as /snapshot, and waits for its task.
 //
-// That call accepts no digest. So it is sent with a token that only has rights on this VMID, and that gets them before the guest
+// Those calls accept no digest. So each is sent with a token that only has rights on this VMID, and that gets them before the guest
 // is checked. If the guest is destroyed after the check, the host removes those rights, and refuses the call for the next guest.
-func (h host) takeSnapshot(ctx context.Context, g *guest, now time.Time) error {
+func (h host) runTask(ctx context.Context, g *guest, now time.Time, path string, form url.Values) error {
 	const life = 10 * time.Minute // in case the command is killed before it removes the token
-	token, err := h.GuestToken(ctx, h.User, "writ-rehearse-", g.Guest.VMID, now, life)
+	token, err := h.Login.GuestToken(ctx, h.User, tokenPrefix, g.Guest.VMID, now, life)
+	if access.IsForbidden(err) && h.Login == h.Administrator {
+		return skip("the host doesn't let the administrator's token make another token: sign in with a password instead", "")
+	}
 	if err != nil {
 		return err
 	}
 	defer token.Remove()
+
 	if _, err := h.look(ctx, g); err != nil {
 		return err
 	}
+
 	var task string
-	form := url.Values{"snapname": {snapshotName}}
-	if err := h.As(token).Do(ctx, http.MethodPost, api.GuestPath(g.Node, g.Guest)+"/snapshot", form, &task); err != nil {
+	if err := h.As(token).Do(ctx, http.MethodPost, api.GuestPath(g.Node, g.Guest)+path, form, &task); err != nil {
 		return err
 	}
 	return h.Await(ctx, g.Node, task)
+}
+
+// stop stops a test guest that is running.
+func (h host) stop(ctx context.Context, g *guest, now time.Time) error {
+	seen, err := h.Reader.ReadGuest(ctx, g.target())
+	if err != nil || seen.Status != "running" {
+		return err
+	}
+	return h.runTask(ctx, g, now, "/status/stop", nil)
 }
 
 // backUp makes a backup of a test guest, and prunes nothing.

@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -32,6 +33,7 @@ const (
 	reasonRollback = "Rehearsal: roll a test guest back."
 	reasonDestroy  = "Rehearsal: destroy a test guest."
 	reasonRestore  = "Rehearsal: restore a test guest."
+	reasonBackup   = "Rehearsal: back a test guest up at a full retention."
 	reasonDelete   = "Rehearsal: delete the backup of a test guest."
 	reasonEnded    = "The rehearsal that requested this has ended."
 )
@@ -155,9 +157,13 @@ func (d *drill) requestKeep(ctx context.Context, g *guest) error {
 }
 
 // requestApproval makes a request that people must approve. It expires when the rehearsal stops waiting.
-func (d *drill) requestApproval(ctx context.Context, g *guest, s step, o client.Request) (err error) {
+func (d *drill) requestApproval(ctx context.Context, g *guest, s step, o client.Request) error {
 	o.ValidFor = min(d.flags.wait, g.allowed.lifetimes[s]).Truncate(time.Second).String()
-	g.pending[s], err = d.request(ctx, g, o)
+
+	r, err := d.request(ctx, g, o)
+	if err == nil {
+		g.pending[s] = append(g.pending[s], r)
+	}
 	return err
 }
 
@@ -167,21 +173,26 @@ func (d *drill) awaitApprovals(ctx context.Context, of ...step) {
 	for _, s := range of {
 		before := len(nonces)
 		for _, g := range d.guests {
-			if r := g.pending[s]; r != nil {
+			for _, r := range g.pending[s] {
 				nonces = append(nonces, r.Nonce)
 				people = append(people, r.MaySign...)
 			}
 		}
 
 		if n := len(nonces) - before; n > 0 {
-			counts = append(counts, console.Count(n, string(s), string(s)+"s"))
+			noun := string(s)
+			if s == stepRetention {
+				noun = "backup"
+			}
+			counts = append(counts, console.Count(n, noun, noun+"s"))
 		}
 	}
 	if len(nonces) == 0 || ctx.Err() != nil {
 		return
 	}
 
-	d.askPeople(ctx, strings.Join(counts, " and "), nonces, people)
+	what := strings.Replace(strings.Join(counts, " and "), " and ", ", ", max(len(counts)-2, 0))
+	d.askPeople(ctx, what, nonces, people)
 	d.poll(ctx, d.flags.wait, func() bool { return d.peopleHaveDecided(ctx, nonces) })
 }
 
@@ -230,10 +241,19 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces, people []str
 	d.say("")
 }
 
-// awaitOp waits for the operation of a guest's pending request.
-func (d *drill) awaitOp(ctx context.Context, g *guest, s step) error {
-	asked := &requests.OpRequest{Nonce: g.pending[s].Nonce} // it seems to be waiting, so it is read again
+// awaitOps waits for the operations of a guest's pending requests, and returns the first error.
+func (d *drill) awaitOps(ctx context.Context, g *guest, s step) (first error) {
+	pending := g.pending[s]
 	delete(g.pending, s)
+
+	for _, r := range pending {
+		first = cmp.Or(first, d.awaitOp(ctx, r.Nonce))
+	}
+	return first
+}
+
+func (d *drill) awaitOp(ctx context.Context, nonce string) error {
+	asked := &requests.OpRequest{Nonce: nonce} // it seems to be waiting, so it is read again
 	r, err := d.follow(ctx, asked, hasEnded)
 	if err != nil {
 		return err
@@ -290,12 +310,12 @@ func (d *drill) withdrawEarlierRequests(ctx context.Context) {
 	for _, r := range open {
 		isOwn := func(g *guest) bool {
 			if r.Target.Volume != "" {
-				return r.Target.Volume == g.backup
+				return slices.Contains(g.backups, r.Target.Volume)
 			}
 
 			return r.Name == g.Expect.Name && r.Target.Guest != nil && r.Target.Guest.VMID == g.Guest.VMID
 		}
-		needsPeople := slices.Contains([]string{reasonRollback, reasonRestore, reasonDestroy, reasonDelete}, r.Reason)
+		needsPeople := slices.Contains([]string{reasonRollback, reasonRestore, reasonBackup, reasonDestroy, reasonDelete}, r.Reason)
 		if needsPeople && lacksApprovals(&r) && slices.ContainsFunc(d.guests, isOwn) {
 			_, refused := d.withdraw(ctx, op.Nonce(r.Nonce), reasonEnded)
 			err = errors.Join(err, refused)

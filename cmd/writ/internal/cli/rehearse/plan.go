@@ -41,6 +41,9 @@ func (d *drill) plan(ctx context.Context) error {
 	if err := d.addMachineToRestore(node, all, chosen); err != nil {
 		return err
 	}
+	if err := d.addContainerToBackUp(ctx); err != nil {
+		return err
+	}
 	if len(d.guests) == 0 {
 		return console.Usagef("%s can only hold containers, and none is made: choose another storage", namesOf(chosen))
 	}
@@ -225,7 +228,7 @@ func (d *drill) addEarlierGuests(ctx context.Context) error {
 		case e.is(seen) && !used:
 			d.say("An earlier run has left %s. This run removes it.", e)
 			d.guests = append(d.guests, g)
-		case used || !mayAppear || g.backup != "":
+		case used || !mayAppear || len(g.backups) > 0:
 			d.nameRemainingBackup(g)
 			if used {
 				d.paragraph(fmt.Sprintf("%s of an earlier run was started or changed since, so it stays. "+
@@ -245,7 +248,7 @@ func (d *drill) earlierGuest(ctx context.Context, e entry) *guest {
 	g.earlier, g.exists, g.allowed = true, true, d.policy.judge(e)
 
 	if e.Backups != "" {
-		err := d.host.findBackup(ctx, g)
+		err := d.host.findBackups(ctx, g)
 		g.backupUnknown = err != nil
 	}
 

@@ -92,8 +92,16 @@ func (p policy) judge(e entry) allowed {
 		return a
 	}
 
-	needsApproval(stepRestore, roleFor(op.RestoreOverwrite, false), "the policy lets no role restore the test guest")
 	needsApproval(stepDelete, p.roleToDeleteBackup(e), "the policy lets no role delete the backup")
+	if e.Retention > 0 {
+		needsApproval(stepRetention, roleFor(op.BackupOffline, false), "the policy lets no role shut the test guest down for a backup")
+		if why, skips := a.skips[stepDelete]; skips {
+			a.skips[stepRetention] = why // all its backups would stay
+		}
+		return a
+	}
+
+	needsApproval(stepRestore, roleFor(op.RestoreOverwrite, false), "the policy lets no role restore the test guest")
 	if why, skips := a.skips[stepRestore]; skips {
 		a.skips[stepBackup] = why
 	}

@@ -24,14 +24,28 @@ const (
 	stepDestroy  step = "destroy"
 	stepBackup   step = "backup"
 	stepRestore  step = "restore"
-	stepDelete   step = "deletion" // of the backup
+	stepDelete   step = "deletion" // of the backups
+	// stepRetention is the service's backup at a full retention.
+	stepRetention step = "retention"
 )
 
 var (
 	steps = []step{stepMake, stepBin, stepKeep, stepSnapshot, stepRollback, stepDestroy}
 	// restoreSteps are those of the machine for --backups.
 	restoreSteps = []step{stepMake, stepBackup, stepRestore, stepDelete, stepDestroy}
+	// retentionSteps are those of the container for --backups.
+	retentionSteps = []step{stepMake, stepRetention, stepDelete, stepDestroy}
 )
+
+func stepsOf(hasBackups bool, retention int) []step {
+	switch {
+	case retention > 0:
+		return retentionSteps
+	case hasBackups:
+		return restoreSteps
+	}
+	return steps
+}
 
 type result string
 
@@ -81,7 +95,8 @@ type report struct {
 type row struct {
 	Type        op.GuestType     `json:"type"`
 	StorageType string           `json:"storage_type"`
-	BackupsType string           `json:"backups_type,omitempty"` // only for the machine that is restored
+	BackupsType string           `json:"backups_type,omitempty"` // only for the guests of --backups
+	Retention   int              `json:"retention,omitempty"`    // only for the container that fills it
 	Earlier     bool             `json:"earlier,omitempty"`      // an earlier run made it, so it is only removed
 	Steps       map[step]verdict `json:"steps"`
 }
@@ -91,9 +106,13 @@ func (d *drill) report(writ, proxmox string, took time.Duration) *report {
 	rehearsed, approved := false, true
 	for _, g := range d.guests {
 		r.Guests = append(r.Guests, row{
-			Type: g.Guest.Type, StorageType: g.StorageType, BackupsType: g.BackupsType, Earlier: g.earlier, Steps: g.results,
+			Type: g.Guest.Type, StorageType: g.StorageType, BackupsType: g.BackupsType, Retention: g.Retention,
+			Earlier: g.earlier, Steps: g.results,
 		})
-		if g.backup != "" {
+		if g.notStarted {
+			r.Notes = addOnce(r.Notes, "A test machine didn't start, so it was rolled back while stopped.")
+		}
+		if len(g.backups) > 0 {
 			r.Notes = addOnce(r.Notes, "A test backup remains.")
 		}
 		if g.exists {
@@ -126,6 +145,7 @@ func (r *report) text(w io.Writer) {
 
 	r.table(w, "STORAGE", steps)
 	r.table(w, "STORAGE\tBACKUPS", restoreSteps)
+	r.table(w, "STORAGE\tBACKUPS", retentionSteps)
 
 	for _, line := range slices.Concat(r.reasons(), r.Notes, []string{r.summary()}) {
 		console.Paragraph(w, line)
@@ -158,13 +178,7 @@ func (r *report) table(w io.Writer, storageHeadings string, columns []step) {
 	fmt.Fprintln(w)
 }
 
-func (g row) columns() []step {
-	if g.BackupsType != "" {
-		return restoreSteps
-	}
-
-	return steps
-}
+func (g row) columns() []step { return stepsOf(g.BackupsType != "", g.Retention) }
 
 func (g row) cells() []string {
 	cells := []string{g.label(), g.StorageType}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -32,6 +33,7 @@ type setupSession struct {
 	*access.Administrator
 	reader *proxmox.Host // reads users, tokens and rights
 	conf   proxmox.Config
+	login  *access.Administrator // see Session.Login
 }
 
 // tokenLife limits the lifetime of setup's own token, in case setup is killed before removing it. People may
@@ -50,6 +52,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 
 	signOut := func() {}
 	var secret api.Secret
+	var person *access.Administrator
 	id := f.adminToken
 	if id != "" {
 		text, err := files.ReadToken(f.adminSecret)
@@ -58,7 +61,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		}
 		secret = api.Secret(text)
 	} else {
-		person, err := a.withPassword(ctx, p.URL, conf, f)
+		person, err = a.withPassword(ctx, p.URL, conf, f)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -83,7 +86,8 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		reader.Close()
 		signOut()
 	}
-	return &setupSession{access.AdministratorWithToken(p.URL, conf, id, secret), reader, as}, leave, nil
+	byToken := access.AdministratorWithToken(p.URL, conf, id, secret)
+	return &setupSession{Administrator: byToken, reader: reader, conf: as, login: cmp.Or(person, byToken)}, leave, nil
 }
 
 // withPassword signs the administrator in, and asks again after a wrong password.

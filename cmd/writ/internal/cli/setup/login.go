@@ -56,6 +56,8 @@ type Session struct {
 
 	User   string        // the administrator
 	Reader *proxmox.Host // reads as the administrator
+	// Login has the password's ticket, if there was a password. Newer hosts don't let a token of root@pam make another one.
+	Login *access.Administrator
 }
 
 // SignIn starts a session. leave ends it and removes its token.
@@ -65,7 +67,7 @@ func (l *Login) SignIn(ctx context.Context, c *console.Console, conf *config.Con
 		return Session{}, nil, err
 	}
 	user, _, _ := strings.Cut(host.conf.TokenID, "!")
-	return Session{Administrator: host.Administrator, User: user, Reader: host.reader}, leave, nil
+	return Session{Administrator: host.Administrator, User: user, Reader: host.reader, Login: host.login}, leave, nil
 }
 
 // Await waits for the end of a task, and returns an error if it failed.
