@@ -210,7 +210,9 @@ func (g *Gateway) refuseMaxfiles(w http.ResponseWriter, r *http.Request, c call.
 	case old:
 		return false
 	default:
-		g.refuse(w, r, c, call.Verdict{Why: "maxfiles: Proxmox VE 9 has no such parameter: use prune-backups, such as prune-backups=keep-last=3"})
+		g.refuse(w, r, c, call.Verdict{
+			Why: "maxfiles: Proxmox VE 9 has dropped this parameter: use prune-backups, such as prune-backups=keep-last=3",
+		})
 	}
 	return true
 }

@@ -43,16 +43,16 @@ function backupText(backup) {
 }
 
 /**
- * readStorages offers the storages of a node that take some content, such as images.
+ * readStorages offers the storages of a node that take any of some content types, such as images.
  * @param {Get} get
  * @param {string | undefined} node
- * @param {string} content
+ * @param {string[]} types
  * @returns {Promise<Offers>}
  */
-export async function readStorages(get, node, content) {
+export async function readStorages(get, node, types) {
   /** @type {{storages: {name: string, content: string[]}[]} | undefined} */
   const list = node && await get(`/v1/storages?node=${encodeURIComponent(node)}`).catch(() => undefined);
   if (!list) return { options: [], hint: 'The storages can’t be listed' };
 
-  return { options: list.storages.filter(s => s.content.includes(content)).map(s => [s.name, s.name]), hint: '' };
+  return { options: list.storages.filter(s => s.content.some(type => types.includes(type))).map(s => [s.name, s.name]), hint: '' };
 }

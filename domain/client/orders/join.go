@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
@@ -218,6 +219,12 @@ func (d *Desk) decide(call opCall, h *client.History, m client.Meaning, open Tas
 func (call opCall) callerReason() (string, error) {
 	if call.needless {
 		return "", nil
+	}
+
+	if !utf8.ValidString(call.by.Reason) { // a guessed encoding could put a garbled reason on record for good
+		const why = ReasonField + ": not valid UTF-8. Nothing was done: encode the header as UTF-8, " +
+			"such as with reason.encode() in Python, or leave it out"
+		return "", &RefusedError{Field: ReasonField, Why: why}
 	}
 
 	reason := signedop.TidyReason(call.by.Reason)

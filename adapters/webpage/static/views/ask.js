@@ -235,7 +235,7 @@ export async function show(place, [type, vmid], context) {
     const { params, restores } = /** @type {Class} */ (classes.find(c => c.name === cls));
     if (!params.some(p => p.name === 'storage')) return;
 
-    const content = !restores ? 'backup' : guest.type === 'lxc' ? 'rootdir' : 'images';
+    const content = !restores ? ['backup'] : guest.type === 'lxc' ? ['rootdir', 'ct-vol'] : ['images', 'vm-vol'];
     const looking = { options: [], hint: 'Looking for some to choose from…' };
     to.offers = { archive: looking, storage: looking };
     await redraw(context.signal);

@@ -55,6 +55,8 @@ func TestFormLeadsSomewhere(t *testing.T) {
 	s.addGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 112, Name: "photos", Disks: []string{"local-lvm:4"}, MACs: []string{""}})
 	s.Behind.Store(0)
 	s.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup"}})
+	s.Sim.AddStorage(pvesim.Storage{ID: "narrow", Type: "lvmthin", Content: []string{"ct-vol"}})
+	s.Sim.AddStorage(pvesim.Storage{ID: "states", Type: "lvmthin", Content: []string{"vm-vol", "vm-state"}})
 	backup, err := s.Sim.AddBackup(112, "local")
 	s.must(err)
 
@@ -73,7 +75,7 @@ func TestFormLeadsSomewhere(t *testing.T) {
 		if len(backups) != 3 || !strings.Contains(backups[1], fmt.Sprint(time.Now().Year(), ", ")) {
 			t.Fatalf("got the backups %q, want one with its date", backups)
 		}
-		if got := strings.Join(storages, ", "); got != "choose, local, local-lvm, another storage…" {
+		if got := strings.Join(storages, ", "); got != "choose, local, local-lvm, narrow, another storage…" {
 			t.Errorf("got the storages %s, want those for containers", got)
 		}
 		alice.sees("Required. The storage for the volumes")

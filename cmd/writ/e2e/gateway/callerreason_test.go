@@ -177,6 +177,10 @@ func TestOnlyNewOrdersRefuseBadCallerReason(t *testing.T) {
 				}
 			}
 		}
+		if a, _ := callWithReason(w, "DELETE", "/nodes/pve1/qemu/105", "caf\xe9"); !strings.Contains(a.Status, "encode") {
+			t.Errorf("with Latin-1: got %+v, want the fix", a)
+		}
+
 		clocktest.Pass(time.Minute)
 		if countEvents(w, client.TypeOrdered) > 0 || !isRunning(w, 911) {
 			t.Fatal("a refused call has had an effect")

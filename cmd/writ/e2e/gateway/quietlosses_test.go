@@ -172,7 +172,9 @@ func TestMaxfilesOnlyGoesToPeopleIfHostKnowsIt(t *testing.T) {
 		w.Start()
 		alice := pageOf(w, "alice")
 
-		if a := alice.call("PUT", "/storage/pbs", "maxfiles=2"); !strings.Contains(a.Message, "prune-backups") || len(w.Requests()) > 0 {
+		a := alice.call("PUT", "/storage/pbs", "maxfiles=2")
+		reworded := strings.Contains(a.Message, "unknown") // by the filter for phrases that tools take for a success
+		if !strings.Contains(a.Message, "prune-backups") || reworded || len(w.Requests()) > 0 {
 			t.Errorf("got %q and %d requests, want only a refusal with the fix", a.Message, len(w.Requests()))
 		}
 
