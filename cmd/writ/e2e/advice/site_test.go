@@ -86,6 +86,7 @@ type site struct {
 func newSite(t *testing.T, disk *disktest.Disk, database bool) *site {
 	cluster := servicetest.NewStockSite(t, pvesim.Options{
 		Nodes: []string{"pve1", "pve2"}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond),
+		Release: "9.2", // so that there is an upgrade to advise on
 	}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2", Plain: true})
 	s := &site{World: cluster.AddMachine("one"), disk: disk, hookStatus: http.StatusOK}
 	s.Log = service.NewLogger("warn", "text", s)

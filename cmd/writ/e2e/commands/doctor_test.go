@@ -176,7 +176,7 @@ func TestDoctorCommandsSetUpHost(t *testing.T) {
 		checks = append(checks, f.Check)
 	}
 	want := []string{
-		"api", "version", "certificate", "certificate", "quorum", "node pve1",
+		"api", "version", "next-id", "certificate", "certificate", "quorum", "node pve1",
 		"clock of pve1", "tasks of pve1", "node pve2", "clock of pve2", "tasks of pve2",
 		"credentials", "service user", "attempt roles", "privileges", "least privilege", "guests", "backups", "user.cfg",
 		"policy", "keys", "ledger", "policy in force", "ledger format", "high-water mark", "disk", "fsync",

@@ -12,6 +12,7 @@ import (
 
 func TestDoctorExplainsUniqueVMIDs(t *testing.T) {
 	w := newDoctorWorld(t)
+	must(w.T, w.Sim.Upgrade("9.2"))
 	setUpByDoctor(w)
 	says := func() string {
 		for _, c := range examine(w, console.ExitOK).Checks {

@@ -56,6 +56,7 @@ func serveRequests(w *servicetest.World) (request func(flags ...string) (approve
 func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
+	must(t, w.Sim.Upgrade("9.2")) // which refuses to show a container with variables
 	setUpByDoctor(w)
 	w.Sim.AddRole("WritLookGuests", "VM.Audit", "VM.Backup", "VM.Config.Disk")
 	w.Sim.AddRole("WritLookStorages", "Datastore.AllocateSpace", "Datastore.Audit")
@@ -98,7 +99,15 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 
 func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	slowtest.OnlyInCI(t)
+	for _, release := range []string{"9.2", "9.3"} {
+		t.Run(release, func(t *testing.T) { signAsAuditor(t, release) })
+	}
+}
+
+func signAsAuditor(t *testing.T, release string) {
+	t.Helper()
 	w := newDoctorWorld(t)
+	must(t, w.Sim.Upgrade(release))
 	replaceIn(w, "policy.yaml", `guest-stop\]`, "restore-overwrite, snapshot-rollback]")
 	replaceIn(w, "policy.yaml", `\[backup-delete\]\n.*`, "[backup-delete, volume-delete]\n        on: {storages: [local, local-lvm]}")
 	setUpByDoctor(w)
@@ -125,7 +134,13 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	disk(153, 7)
 	w.Sim.AddSnapshot(154, "before", "")
 	backup, archive, old := addBackupOf(w, 150), addBackupOf(w, 155), addBackupOf(w, 156)
-	const disks, container = "whether the guest's disks are on its node", "lxc/471"
+	const disks = "whether the guest's disks are on its node"
+
+	// Since 9.3, an auditor can read the container, but no backup's name.
+	container, backups, ofArchive := "lxc/471", backup, "the size of %s"
+	if release == "9.3" {
+		container, backups, ofArchive = "", "hides their names from auditors", "whether %s is there"
+	}
 
 	for _, command := range [][]string{
 		{"plan"},
@@ -135,7 +150,12 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 		},
 	} {
 		said := mustRun(t, slices.Concat(command, []string{"--qemu", "150", "--url", url}, token)...)
-		wantSaid(t, said, backup, "only names and times are shown", disks, container, "PVEAuditor can't show")
+		wantSaid(t, said, backups, disks, container, "PVEAuditor can't show")
+		if release == "9.2" {
+			wantSaid(t, said, "only names and times are shown")
+		} else if strings.Contains(strings.ToLower(said), "no backup") {
+			t.Errorf("got\n%s\nwant that its backups are unknown", said)
+		}
 		if strings.Contains(said, "give token") || (strings.Contains(said, "missing") && !strings.Contains(said, "right missing")) {
 			t.Errorf("got\n%s\nwant no advice to grant more, and no missing disk", said)
 		}
@@ -143,13 +163,13 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 
 	request := serveRequests(w)
 	for flags, hidden := range map[string][]string{
-		"--qemu 150": {disks, container, backup},
+		"--qemu 150": {disks, container, backups},
 		"--qemu 151": {"whether local-lvm:vm-151-disk-7 is there"},
 		"--qemu 152": {disks},
 		"--qemu 153 --destroy-unreferenced-disks":                    {"which disks of guest 153 storage local-lvm has"},
 		"--qemu 154 --class snapshot-rollback --snapshot before":     {disks},
-		"--qemu 155 --class restore-overwrite --archive " + archive:  {"the size of " + archive},
-		"--class backup-delete --node pve1 --volume " + old:          {"the size of " + old},
+		"--qemu 155 --class restore-overwrite --archive " + archive:  {fmt.Sprintf(ofArchive, archive)},
+		"--class backup-delete --node pve1 --volume " + old:          {fmt.Sprintf(ofArchive, old)},
 		"--class volume-delete --node pve1 --volume " + disk(300, 0): {"whether local-lvm:vm-300-disk-0 is there", container},
 	} {
 		said := mustRun(t, slices.Concat(request(writtest.Words(flags)...), []string{"--host-url", url}, token)...)
@@ -163,10 +183,30 @@ func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
 	changed, gone := request("--qemu", "160"), request("--class", "backup-delete", "--node", "pve1", "--volume", archive)
 	w.Sim.AddSnapshot(160, "new", "")
 	w.Sim.DropVolume("pve1", archive)
-	for _, approve := range [][]string{changed, gone} {
+	noticed := [][]string{changed}
+	if release == "9.2" {
+		noticed = append(noticed, gone)
+	}
+	for _, approve := range noticed {
 		said, _ := runs(t, slices.Concat(approve, []string{"--host-url", url}, token)...)
 		wantSaid(t, said, "nothing is signed")
 	}
+}
+
+func TestDoctorMissesTheRightToRollRunningGuestsBack(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	w := newDoctorWorld(t)
+	replaceIn(w, "policy.yaml", `guest-stop\]`, "snapshot-rollback]")
+	setUpByDoctor(w)
+	doctor := []string{"doctor", "--config", w.Path(config.FileName)}
+
+	const missing = "roll a running guest back"
+	if said := mustRun(t, doctor...); strings.Contains(said, missing) {
+		t.Errorf("with all rights: got\n%s", said)
+	}
+
+	w.Sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Audit", "VM.Backup", "VM.Config.Disk", "VM.Config.Options", "VM.Snapshot.Rollback")
+	wantSaid(t, mustRun(t, doctor...), "VM.PowerMgmt", missing)
 }
 
 var wantSaid = checktest.Mentions

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/internal/socketdir"
 )
 
@@ -22,13 +23,14 @@ const (
 )
 
 // NewStockSite returns a world before writ is installed: a cluster without guests, and a folder. Run writ setup or call
-// [World.AddServiceToken], and then [World.Load] and [World.Start]. how.Addr defaults to a free port.
+// [World.AddServiceToken], and then [World.Load] and [World.Start]. how.Addr defaults to a free port, and o.Release to the newest.
 func NewStockSite(t *testing.T, o pvesim.Options, how pvesim.Listen) *World {
 	t.Helper()
 	dir, err := socketdir.Make()
 	sitetest.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 
+	o.Release = cmp.Or(o.Release, hostversion.Newest.String())
 	o.AuthDelay = cmp.Or(o.AuthDelay, -1)
 	var behind *atomic.Int64
 	if o.Now == nil {
