@@ -18,10 +18,10 @@ func NewIdentity(g op.Guest) string {
 	return fmt.Sprintf("qm set %d --vmgenid 1", g.VMID)
 }
 
-// NewIdentityCaveat returns what people must know about that command, to be added to a sentence. It may be empty.
+// NewIdentityCaveat returns a remark on that command, to follow the name of its node. It may be empty.
 func NewIdentityCaveat(g op.Guest) string {
 	if g.Type == op.LXC {
-		return " (the hostname is saved even if the host reports a missing 'arch')"
+		return " (it works even if it reports a missing 'arch')"
 	}
 	return ""
 }
@@ -45,14 +45,15 @@ func (*Cluster) LacksIdentity(_ context.Context, in op.Intent, seen op.Observed)
 	}
 
 	// The host refuses changes while a guest is locked.
-	task, command := "restored", NewIdentity(g)+NewIdentityCaveat(g)
+	task, command, caveat := "restored", NewIdentity(g), NewIdentityCaveat(g)
 	switch seen.Lock {
 	case "":
 	case "destroyed": // its disks are gone, and only this lock is left
-		task, command = "destroyed", fmt.Sprintf("%s unlock %d && %[1]s destroy %[2]d", tool, g.VMID)
+		task, command, caveat = "destroyed", fmt.Sprintf("%s unlock %d && %[1]s destroy %[2]d", tool, g.VMID), ""
 	default:
 		command = fmt.Sprintf("%s unlock %d && %s", tool, g.VMID, command)
 	}
 	return fmt.Sprintf("%s %d has no %s that a writ can be bound to. "+
-		"If it is being %s, wait for that to end. Otherwise run as root on node %s: %s", g.Type, g.VMID, lacks, task, seen.Node, command)
+		"If it is being %s, wait for that to end. Otherwise run as root on node %s%s: %s",
+		g.Type, g.VMID, lacks, task, seen.Node, caveat, command)
 }
