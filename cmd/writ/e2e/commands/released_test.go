@@ -40,6 +40,9 @@ func TestReleased(t *testing.T) {
 	}
 	for _, archive := range archives {
 		release, name := filepath.Base(filepath.Dir(archive)), strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
+		if filepath.Base(archive) == installationArchive {
+			continue // it has tests of its own
+		}
 		if name != "shared" && !slowtest.Wanted() {
 			continue // the quick level opens the small ledger of each release
 		}
