@@ -175,6 +175,7 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr.checkTraces(ctx)
 	dr.checkLedger(ctx)
 	dr.checkStandingOrders(ctx)
+	dr.checkOldKeeps(ctx)
 	dr.checkAttention(ctx)
 	done()
 	if err := ctx.Err(); err != nil {
