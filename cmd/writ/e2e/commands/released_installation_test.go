@@ -73,7 +73,8 @@ type recordedCluster struct {
 // openInstallation returns a world with an archive's files and its cluster, a minute after the recording. The service isn't running.
 func openInstallation(t *testing.T, archive string) *servicetest.World {
 	t.Helper()
-	w := servicetest.NewStockSite(t, pvesim.Options{Nodes: []string{"pve1", "pve2", "pve3"}}, pvesim.Listen{Plain: true})
+	options := pvesim.Options{Nodes: []string{"pve1", "pve2", "pve3"}, Release: "9.2"}
+	w := servicetest.NewStockSite(t, options, pvesim.Listen{Plain: true})
 	must(t, unpack(archive, w.Dir()))
 
 	var cluster recordedCluster
@@ -101,8 +102,11 @@ func rebuildCluster(w *servicetest.World, cluster recordedCluster) {
 		must(t, sim.AddVolume(v))
 	}
 	for _, g := range cluster.Guests {
-		_, err := sim.AddGuest(pvesim.Guest{Kind: g.Kind, VMID: g.VMID, Node: g.Node, Running: g.Running, Config: g.Config})
+		added, err := sim.AddGuest(pvesim.Guest{Kind: g.Kind, VMID: g.VMID, Node: g.Node, Running: g.Running, Config: g.Config})
 		must(t, err)
+		if added.Digest != g.Digest {
+			t.Fatalf("the simulator has changed guest %d: got %v, want %v", g.VMID, added.Config, g.Config)
+		}
 	}
 
 	addToken := func(id string, token pvesim.Token) {
@@ -265,7 +269,7 @@ func wantGuests(w *servicetest.World, exist bool, vmids ...int) {
 	w.T.Helper()
 	for _, vmid := range vmids {
 		if _, found := w.Sim.Guest(vmid); found != exist {
-			w.T.Errorf("guest %d: exists %t, want %t\n%s", vmid, found, exist, stdoutOf(w.T, "requests", "ls"))
+			w.T.Errorf("guest %d: exists %t, want %t\n%s", vmid, found, exist, stdoutOf(w.T, "events", "tail", "--streams", "guest-"+strconv.Itoa(vmid)))
 		}
 	}
 }

@@ -18,8 +18,8 @@ var notInArchives = map[string][]string{
 	},
 	"it closes its ledger, which could then not be continued": {"StoreClosed"},
 	"they need a browser with a passkey":                      {"PasskeySignedIn", "PasskeySignedOut"},
-	"they come minutes or hours after their cause, and a recording takes a minute or two": {
-		"BackupsUnpinned", "CallDelayed", "NoticeGivenUp", "OpFenceReleased",
+	"they come some time after their cause, and a recording doesn't wait for that": {
+		"BackupsUnpinned", "CallDelayed", "NoticeGivenUp", "ObstacleFound", "OpFenceReleased",
 	},
 	"they need an alarm, such as for a call that reaches the host after its op has ended": {"AlarmRaised", "OpContested"},
 	"it needs a rehearsal, which reports to the service":                                  {"ReleaseRehearsed"},
