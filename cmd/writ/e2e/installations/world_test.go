@@ -230,9 +230,7 @@ func (w *world) detail(format string, args ...any) {
 
 // Write takes the service's log.
 func (w *world) Write(line []byte) (int, error) {
-	if !bytes.Contains(line, []byte(" feature=")) {
-		w.detail("log: %s", line[bytes.Index(line, []byte("msg=")):])
-	}
+	w.detail("log: %s", line[bytes.Index(line, []byte("msg=")):])
 	return len(line), nil
 }
 
