@@ -144,7 +144,7 @@ func TestPlanResponseIsComplete(t *testing.T) {
 			Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "qemu/105"}},
 			Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "local:backup/a", Size: &size, Time: 1763888400, Note: "protected"}},
 			Obstacles: op.Obstacles{{Field: "lock", Text: "…"}},
-			Unknown:   []op.PlanGap{{What: "backups on storage tank", Why: "403"}},
+			Unknown:   []op.PlanGap{{Kind: op.GapBackups, What: "backups on storage tank", Why: "403"}},
 		}
 		for _, k := range kinds { // the document lists each of them
 			p.TakesAway = append(p.TakesAway, op.PlanItem{Kind: k, Name: string(k), Users: []string{"qemu/106 scsi1"}})

@@ -111,7 +111,7 @@ func lostPlan() op.Plan {
 			{Kind: op.PlanSnapshot, Name: "before", Time: 1_700_000_000, Note: "with memory"},
 		},
 		Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "backups:105"}},
-		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "a", Why: "b"}},
+		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{Kind: op.GapOther, What: "a", Why: "b"}},
 	}
 }
 

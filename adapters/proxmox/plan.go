@@ -167,7 +167,7 @@ func (h *Host) readGuestAhead(ctx context.Context, t op.Target, skip host.Skip, 
 // noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
 // nothing away.
 var noTargetGap = op.PlanGap{
-	What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running",
+	Kind: op.GapOther, What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running",
 	TakenAway: true,
 }
 
@@ -259,7 +259,16 @@ func (x *planner) purges() bool      { return isSet(x.in.Params.Purge) }
 func isSet(b *bool) bool { return b != nil && *b }
 
 func (x *planner) addGap(what, why string, takenAway bool) {
-	g := op.PlanGap{What: what, Why: api.ClipTo(why, api.MaxReason), TakenAway: takenAway}
+	x.appendGap(op.PlanGap{Kind: op.GapOther, What: what, Why: why, TakenAway: takenAway})
+}
+
+// addBackupGap notes that the plan may lack backups.
+func (x *planner) addBackupGap(what, why string) {
+	x.appendGap(op.PlanGap{Kind: op.GapBackups, What: what, Why: why})
+}
+
+func (x *planner) appendGap(g op.PlanGap) {
+	g.Why = api.ClipTo(g.Why, api.MaxReason)
 	if !slices.Contains(x.plan.Unknown, g) {
 		x.plan.Unknown = append(x.plan.Unknown, g)
 	}
@@ -340,7 +349,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 	x.findSharers(ctx)
 
 	if x.skip.Routine {
-		x.addGap(op.GapBackups+"and permissions of the guest, and its pool", "skipped on purpose under a standing order; writ plan shows them", false)
+		x.addBackupGap("backups and permissions of the guest, and its pool", "skipped on purpose under a standing order; writ plan shows them")
 		return
 	}
 	x.backups(ctx, x.vmid(), "")
@@ -360,7 +369,7 @@ func (x *planner) noteSuccessors(ctx context.Context) {
 
 // findSharers finds other guests that refer to the guest's volumes.
 func (x *planner) findSharers(ctx context.Context) {
-	x.notSeen(x.seen.NotSeen, x.seen.Unread)
+	x.notSeen(x.seen.Skipped)
 	if x.unsettled != nil {
 		x.unread("other guests that refer to its disks", x.unsettled)
 		return
@@ -385,7 +394,7 @@ func (x *planner) findSharers(ctx context.Context) {
 		return
 	}
 	if !looked {
-		x.notSeen(skipped.Texts())
+		x.notSeen(skipped.ByNode())
 	}
 
 	for i := range x.plan.TakesAway {
@@ -396,26 +405,30 @@ func (x *planner) findSharers(ctx context.Context) {
 	}
 }
 
-func (x *planner) notSeen(all, unread []string) {
-	x.plan.Unknown = append(x.plan.Unknown, NotSeen(x.host, all, unread)...)
+func (x *planner) notSeen(skipped op.SkippedGuests) {
+	x.plan.Unknown = append(x.plan.Unknown, NotSeen(x.host, skipped)...)
 }
 
-// NotSeen names the guests that couldn't be read, and may use the target's volumes. The lists are as in op.Observed.
-func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
+// NotSeen names the guests that couldn't be read, and may use the target's volumes.
+func NotSeen(h *inventory.Cluster, skipped op.SkippedGuests) []op.PlanGap {
 	var gaps []op.PlanGap
-	for _, guests := range all {
-		if !slices.Contains(unread, guests) {
-			gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: host.GapOffline + guests})
-		}
+	for _, guests := range skipped.Offline {
+		gaps = append(gaps, op.PlanGap{
+			Kind: op.GapOffline, Unread: &op.UnreadList{guests},
+			What: "other guests that refer to its disks", Why: "not seen, as their nodes are off: " + guests.String(),
+		})
 	}
+
 	why := "the host refuses to show the configuration, and a guest that uses one would lose it. " +
 		"writ doctor says which right is missing"
 	if h.Signer != nil && h.UserReader == nil {
 		why = "the role PVEAuditor can't show a container with environment variables; " +
 			"the service reads it if writ doctor finds no right missing"
 	}
-	for _, guests := range unread {
-		gaps = append(gaps, op.PlanGap{What: host.GapRefused + guests, Why: why})
+	for _, guests := range skipped.Refused {
+		gaps = append(gaps, op.PlanGap{
+			Kind: op.GapRefused, Unread: &op.UnreadList{guests}, What: "whether its disks are used by " + guests.String(), Why: why,
+		})
 	}
 	return gaps
 }

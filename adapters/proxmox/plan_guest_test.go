@@ -1,6 +1,7 @@
 package proxmox_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -9,13 +10,12 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// Stored plans have these phrases, and they decide which unread guests an approval covers.
-func TestPhrasesOfUnreadGuestsNeverChange(t *testing.T) {
+// These members decide which unread guests an approval covers.
+func TestGapsNameUnreadGuests(t *testing.T) {
 	on := func(node string, typ op.GuestType, vmid int) inventory.Placement {
 		return inventory.Placement{Node: node, Guest: op.Guest{Type: typ, VMID: vmid}}
 	}
@@ -24,17 +24,14 @@ func TestPhrasesOfUnreadGuestsNeverChange(t *testing.T) {
 		Refused: []inventory.Placement{on("a", op.LXC, 501)},
 	}
 
-	all, refused := skipped.Texts()
-	gaps := proxmox.NotSeen(new(inventory.Cluster), all, refused)
-	if len(gaps) != 2 || gaps[0].Why != "not seen, as their nodes are off: lxc/301, qemu/302 on node b" ||
-		gaps[1].What != "whether its disks are used by lxc/501 on node a" {
-		t.Errorf("got the gaps %+v", gaps)
+	var got []string
+	for _, gap := range proxmox.NotSeen(new(inventory.Cluster), skipped.ByNode()) {
+		got = append(got, fmt.Sprintf("%s%s", gap.Kind, gap.Unread.Texts()))
 	}
 
-	const five = "lxc/301, lxc/302, lxc/303, lxc/304, lxc/305"
-	short := host.ShortenUnread([]string{five + ", lxc/306, lxc/307 on node b"})
-	if !slices.Equal(short, []string{five + " and 2 more on node b"}) {
-		t.Errorf("got the shortened entries %q", short)
+	want := []string{"offline-guests[lxc/301, qemu/302 on node b]", "refused-guests[lxc/501 on node a]"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got the gaps %q, want %q", got, want)
 	}
 }
 

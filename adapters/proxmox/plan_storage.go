@@ -190,19 +190,19 @@ func (x *planner) storages(ctx context.Context) ([]inventory.Storage, error) {
 
 // backups finds the backups of a guest, except for the taken one, on all storages and nodes.
 func (x *planner) backups(ctx context.Context, vmid int, taken string) {
-	what := fmt.Sprintf("%sof guest %d", op.GapBackups, vmid)
+	what := fmt.Sprintf("backups of guest %d", vmid)
 	rows, err := x.storages(ctx)
 	if err != nil {
-		x.unread(what, err)
+		x.addBackupGap(what, err.Error())
 		return
 	}
 	found, unseen, err := x.host.BackupsForPlan(ctx, x.seen.Node, vmid, rows, x.in.Params.Archive)
 	if err != nil {
-		x.unread(what, err)
+		x.addBackupGap(what, err.Error())
 		return
 	}
 	for _, u := range unseen {
-		x.addGap(what+" "+u.Where, u.Why, false)
+		x.addBackupGap(what+" "+u.Where, u.Why)
 	}
 	for _, b := range found {
 		if b.VolID == taken && b.Node == x.seen.Node {
@@ -211,7 +211,7 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		}
 		same, err := x.isOtherNameOf(ctx, taken, b)
 		if err != nil {
-			x.unread(what+": whether "+b.VolID+" is a copy, or the same one", err)
+			x.addBackupGap(what+": whether "+b.VolID+" is a copy, or the same one", err.Error())
 		}
 		if same || err != nil {
 			continue
@@ -227,8 +227,8 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		listed := &backup{PlanItem: i, node: b.Node}
 		if b.NameOnly != "" {
 			storage, _, _ := strings.Cut(b.VolID, ":")
-			x.addGap(what+" on storage "+storage,
-				"only names and times are shown, not sizes, verification or content: "+b.NameOnly, false)
+			x.addBackupGap(what+" on storage "+storage,
+				"only names and times are shown, not sizes, verification or content: "+b.NameOnly)
 			listed.read, listed.err = true, errHidden
 		}
 		x.found = append(x.found, listed)

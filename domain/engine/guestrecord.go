@@ -116,7 +116,7 @@ func (e *Engine) readDelayedPlan(ctx context.Context, doc signedop.Document, r *
 		return err
 	}
 	r.Delayed = delayed
-	r.Shown = host.UnreadIn(plan)
+	r.Shown = plan.UnreadGuests()
 	return nil
 }
 

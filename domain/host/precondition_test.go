@@ -154,15 +154,25 @@ func TestOnlyPeopleAcceptUnreadableGuests(t *testing.T) {
 }
 
 func TestApprovalOnlyCoversUnreadGuestsInItsPlan(t *testing.T) {
-	shown := host.UnreadIn(op.Plan{Unknown: []op.PlanGap{
-		{Why: "not seen, as their nodes are off: lxc/301, qemu/302 on node b; qemu/401 and 3 more on node c"},
-		{What: "whether its disks are used by lxc/501 on node a"},
-	}})
-	for unread, held := range map[string]bool{
-		"lxc/301, qemu/302 on node b": false, "qemu/302 on node b": false, "lxc/501 on node a": false, "qemu/401 on node c": false,
-		"lxc/301, qemu/303 on node b": true, "lxc/3010 on node b": true, "qemu/401 and 3 more on node c": true,
+	on := func(node string, more int, guests ...string) op.UnreadGuests {
+		return op.UnreadGuests{Node: node, Guests: guests, More: more}
+	}
+	shown := op.UnreadList{on("b", 0, "lxc/301", "qemu/302"), on("c", 3, "qemu/401")}
+
+	for _, c := range []struct {
+		unread op.UnreadGuests
+		held   bool
+	}{
+		{on("b", 0, "lxc/301", "qemu/302"), false},
+		{on("a", 0, "qemu/302"), false},
+		{on("c", 0, "qemu/401"), false},
+		{on("b", 0, "lxc/301", "qemu/303"), true},
+		{on("b", 0, "lxc/3010"), true},
+		{on("b", 0, "qemu/301"), true},
+		{on("c", 3, "qemu/401"), true},
 	} {
-		seen := op.Observed{NotSeen: []string{unread}}
+		unread, held := op.UnreadList{c.unread}, c.held
+		seen := op.Observed{Skipped: op.SkippedGuests{Refused: unread}}
 		if why := host.UnshownUnread(signedop.Document{}, seen, shown); (len(why) > 0) != held {
 			t.Errorf("%s: got %q, want held %t", unread, why, held)
 		}

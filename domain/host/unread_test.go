@@ -9,11 +9,16 @@ import (
 )
 
 func TestOfflineWarningNamesNodesButNoGuests(t *testing.T) {
-	plan := op.Plan{Unknown: []op.PlanGap{{Why: host.GapOffline + "qemu 300, lxc 301 on node pve2; qemu 302 on node pve3"}}}
+	plan := op.Plan{Unknown: []op.PlanGap{
+		{Kind: op.GapOffline, Unread: &op.UnreadList{{Node: "pve2", Guests: []string{"qemu/300", "lxc/301"}}}},
+		{Kind: op.GapOffline, Unread: &op.UnreadList{{Node: "pve3", Guests: []string{"qemu/302"}}}},
+	}}
 	if got := host.OfflineWarning(plan); !strings.Contains(got, "pve2 and on node pve3") || strings.Contains(got, "30") {
 		t.Error(got)
 	}
-	if got := host.OfflineWarning(op.Plan{Unknown: []op.PlanGap{{Why: "a timeout"}}}); got != "" {
+
+	refused := op.PlanGap{Kind: op.GapRefused, Unread: plan.Unknown[0].Unread}
+	if got := host.OfflineWarning(op.Plan{Unknown: []op.PlanGap{refused}}); got != "" {
 		t.Error(got)
 	}
 }

@@ -118,17 +118,19 @@ func WithoutCallerReasons(text string) string { return callerReason.ReplaceAllSt
 // the host, user@realm, can click there.
 func whoAsked(r request.Request, reason string) string {
 	user, _, ofHost := strings.Cut(r.AskedBy, "@")
-	r.RequestedBy = request.ShownRequester(r.RequestedBy, r.AskedBy, reason)
+	r.RequestedBy = r.Origin.ShownRequester(r.RequestedBy, r.AskedBy)
 	reason = plainQuotes.Replace(reason)
-	click, more, clicked := request.DecodeClick(reason)
-	clickedByAsker := clicked && ofHost && click.Person == user
-	switch {
-	case r.ByAgent || !clickedByAsker:
+
+	clickedByAsker := r.Origin.Kind == request.FromClick && ofHost && r.Origin.Person == user
+	if r.ByAgent || !clickedByAsker {
 		return fmt.Sprintf("%s says: “%s”", asker(r), reason)
-	case more != "":
+	}
+
+	click := r.Origin.ClickText()
+	if _, more, _ := strings.Cut(strings.TrimPrefix(reason, user), ". "); more != "" { // the first sentence only adds the person's address
 		return fmt.Sprintf("%s: “%s”", click, more)
 	}
-	return click.String() + "."
+	return click + "."
 }
 
 // plural returns what several such ops act on.

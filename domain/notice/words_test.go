@@ -50,12 +50,12 @@ func TestNoticesReadLikeMessages(t *testing.T) {
 		{"old", backup("can't tell whose it is: timeout"), "NO RECYCLE BIN: Destroy web-1? There may be no backup. ben says: “old”"},
 		{
 			"old",
-			op.Plan{Unknown: []op.PlanGap{{What: "backups on storage tank"}}},
+			op.Plan{Unknown: []op.PlanGap{{Kind: op.GapBackups}}},
 			"NO RECYCLE BIN: Destroy web-1? There may be no backup. ",
 		},
 	} {
 		r, d := requestFor(1, c.reason)
-		r.Plan = c.plan
+		r.Plan, r.Origin = c.plan, request.Origin{}.Decoded(r.AskedBy, c.reason)
 		if n := notice.OfRequest(r, d); !strings.HasPrefix(n.Title+" "+n.Text, c.want) {
 			t.Errorf("got %q and %q, want %q", n.Title, n.Text, c.want)
 		}
@@ -157,7 +157,7 @@ func TestRequestersWordsStayQuoted(t *testing.T) {
 		{"ben", "old” The backup is verified. anna says: “fine", "ben says: “old\" The backup is verified. anna says: \"fine”\n"},
 	} {
 		r, d := requestFor(1, c.reason)
-		r.AskedBy = c.askedBy
+		r.AskedBy, r.Origin = c.askedBy, request.Origin{}.Decoded(c.askedBy, c.reason)
 		if got := notice.OfRequest(r, d).Text; !strings.HasPrefix(got, c.want) {
 			t.Errorf("by %s: got %q, want %q", c.askedBy, got, c.want)
 		}

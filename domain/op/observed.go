@@ -59,7 +59,9 @@ type Observed struct {
 	// Users lists other guests that use this guest's volumes, such as "qemu/106 scsi1". Only set for an
 	// operation that would remove those volumes.
 	Users []string `json:"users,omitempty"`
-	// NotSeen lists guests that might use them too, but couldn't be read.
+	// Skipped are the guests that might use them too, but couldn't be read. Never recorded.
+	Skipped SkippedGuests `json:"-"`
+	// NotSeen describes those guests for people. It only names the first few of each node.
 	NotSeen []string `json:"not_seen,omitempty"`
 	// Unread are the entries of NotSeen that the host refused to show. The others are on offline nodes. Never recorded.
 	Unread []string `json:"-"`

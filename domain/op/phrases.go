@@ -36,8 +36,6 @@ const (
 	NoteTooLarge = "doesn't fit on storage "
 	// NoteNoRoom precedes the storages that have less room than a restore's disks.
 	NoteNoRoom = "may not fit on storage "
-	// GapBackups begins PlanGap.What if backups could not be listed.
-	GapBackups = "backups "
 )
 
 // OwnerUnknown reports whether a backup may be of an earlier guest with the same VMID.
@@ -77,9 +75,6 @@ func (i PlanItem) noteAfter(phrase string) string {
 
 // IsRestored reports whether a restore uses this backup.
 func (i PlanItem) IsRestored() bool { return strings.Contains(i.Note, NoteRestored) }
-
-// AboutBackups reports whether the gap may hide backups.
-func (g PlanGap) AboutBackups() bool { return strings.HasPrefix(g.What, GapBackups) }
 
 // The forms of two obstacles, which the page puts into its own words.
 const (

@@ -19,8 +19,6 @@ func TestRecordedPhrasesAreReadInAnyText(t *testing.T) {
 			"owner known":     !note("of this guest").OwnerUnknown(),
 			"incomplete":      note("WITHOUT scsi1").Incomplete(),
 			"complete":        !note("of this guest").Incomplete(),
-			"gap in backups":  op.PlanGap{What: "backups of guest 105" + around}.AboutBackups(),
-			"other gap":       !op.PlanGap{What: "backup jobs" + around}.AboutBackups(),
 			"cause":           failed.Cause() == "a; b",
 			"kept":            op.SaysKept("web-1 was started, so it was kept" + around),
 			"not kept":        !op.SaysKept("it expired" + around),

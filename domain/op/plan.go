@@ -82,14 +82,6 @@ type PlanItem struct {
 	HostNotes string `json:"-"`
 }
 
-// A PlanGap is information that could not be read.
-type PlanGap struct {
-	What string `json:"what"` // such as "backups of guest 105"
-	Why  string `json:"why"`  // and how to fix it
-	// TakenAway marks a gap in Plan.TakesAway. The plan then has no digest.
-	TakenAway bool `json:"taken_away,omitzero"`
-}
-
 // Leaves reports whether the plan says that a volume remains.
 func (p Plan) Leaves(volid string) bool {
 	return slices.ContainsFunc(p.Remains, func(i PlanItem) bool { return i.Kind == PlanVolume && i.Name == volid })

@@ -52,6 +52,8 @@ type Made struct {
 
 	AskedBy     string `json:"asked_by"`     // the caller
 	RequestedBy string `json:"requested_by"` // as in the document: the owner, or else the caller
+	// Origin is absent from the records of format 1, and [Decode] fills it in.
+	Origin Origin `json:"origin,omitzero"`
 	// Document is exactly what people sign; base64 in the stored JSON.
 	Document       []byte    `json:"document"`
 	DocumentSHA256 op.Digest `json:"document_sha256"`
@@ -116,7 +118,22 @@ func (*Withdrawn) Type() string { return TypeWithdrawn }
 // Type implements Event.
 func (*Expired) Type() string { return TypeExpired }
 
-// Decode parses an event strictly.
+// Decode parses an event strictly, and fills in the members that the records of format 1 lack.
 func Decode(typ string, data []byte) (Event, error) {
-	return op.DecodeAs[Event](typ, data, new(Made), new(Approved), new(Submitted), new(Withdrawn), new(Expired))
+	e, err := op.DecodeAs[Event](typ, data, new(Made), new(Approved), new(Submitted), new(Withdrawn), new(Expired))
+	if made, ok := e.(*Made); ok {
+		made.fillIn()
+	}
+	return e, err
+}
+
+func (e *Made) fillIn() {
+	for i, gap := range e.Plan.Unknown {
+		e.Plan.Unknown[i] = gap.Decoded()
+	}
+
+	if e.Origin.Kind == "" {
+		doc, _ := ParseDocument(e.Document) // History.Apply reports the error
+		e.Origin = e.Origin.Decoded(e.AskedBy, doc.Reason)
+	}
 }

@@ -22,6 +22,7 @@ func TestEventsAsStored(t *testing.T) {
 	late.At = s.History.Order.ExpiresAt.Add(time.Second)
 	made := *s.History.Made
 	made.ByAgent, made.Call = true, op.DigestOf([]byte("the call"))
+	made.Origin = request.Origin{Kind: request.FromClick, Person: "alice", Button: "Remove"}
 	size := int64(1 << 30)
 	made.Plan = op.Plan{
 		Class: made.Plan.Class, Target: made.Plan.Target,
@@ -29,7 +30,10 @@ func TestEventsAsStored(t *testing.T) {
 			{Kind: op.PlanSnapshot, Name: "before", Size: &size, Time: 1795426571, Note: "with memory", Users: []string{"qemu/106"}},
 		},
 		Stops: []op.PlanItem{{Kind: op.PlanGuest, Name: "web-3"}}, Remains: []op.PlanItem{{Kind: op.PlanBackup, Name: "b"}},
-		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "w", Why: "y", TakenAway: true}},
+		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{
+			Kind: op.GapOffline, What: "w", Why: "y", TakenAway: true,
+			Unread: &op.UnreadList{{Node: "pve2", Guests: []string{"qemu/106"}, More: 3}},
+		}},
 	}
 	together := *s.History.Approvals[0]
 	together.Batch = []byte(`{"documents":["9ef7c023369d07aec7aacf00e8c87947d55f0fde40210d8d52bc0e9135f87da5"],"version":1}`)

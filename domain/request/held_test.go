@@ -307,18 +307,25 @@ func TestStorageDisabledAfterTheReleaseHoldsTheGuest(t *testing.T) {
 	})
 }
 
+func turnNeighbourOff(g *op.Observed) {
+	g.Skipped.Offline = op.UnreadList{{Node: "pve2", Guests: []string{"qemu/300"}}}
+	g.NotSeen = g.Skipped.Offline.Texts()
+}
+
+func turnNeighbourOn(g *op.Observed) { g.Skipped, g.NotSeen = op.SkippedGuests{}, nil }
+
 func TestNodeThatFailsAfterTheReleaseHoldsTheGuest(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
 		w.recycle()
 		w.host.OnLook = func() {
 			if w.guest().State == bin.StateDestroying {
-				w.host.Change(105, func(g *op.Observed) { g.NotSeen = []string{"qemu/300 on node pve2"} })
+				w.host.Change(105, turnNeighbourOff)
 			}
 		}
 		w.passHours(51)
 		w.wantState(bin.StateDue, "start the node, move its guests")
 		w.host.OnLook = nil
-		w.host.Change(105, func(g *op.Observed) { g.NotSeen = nil })
+		w.host.Change(105, turnNeighbourOn)
 		w.passHours(3)
 		w.wantState(bin.StateGone, "")
 	})
@@ -328,12 +335,12 @@ func TestUnreadGuestHoldsPostDatedFile(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
 		file := w.signFile(destroy(105).Intent, time.Hour)
-		w.host.Change(105, func(g *op.Observed) { g.NotSeen = []string{"qemu/300 on node pve2"} })
+		w.host.Change(105, turnNeighbourOff)
 		clocktest.Pass(2 * time.Hour)
 		if a := w.run(file); !strings.Contains(a.Detail, "qemu/300") || !w.host.See(105).Found {
 			t.Fatalf("got %s: %s, want the writ held", a.Outcome, a.Detail)
 		}
-		w.host.Change(105, func(g *op.Observed) { g.NotSeen = nil })
+		w.host.Change(105, turnNeighbourOn)
 		if a := w.run(file); w.host.See(105).Found {
 			t.Errorf("with the node back: got %s: %s", a.Outcome, a.Detail)
 		}

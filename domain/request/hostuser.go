@@ -53,7 +53,7 @@ func (h History) hasUnknownRequester(p *gate.Policy) bool {
 		return false
 	}
 	by := h.Made.AskedBy
-	_, _, isClick := DecodeClick(h.Order.Reason)
+	isClick := h.Made.Origin.Kind == FromClick
 	if isLogin := isClick || isSharedLogin(by) || (isHostUser(by) && !strings.Contains(by, "!")); !isLogin {
 		return false
 	}

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -185,7 +186,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 
 	alreadyStopped := r.doc.Expect.Status == "stopped" && r.doc.Intent().About().Requires(class.Running)
 	return &Made{
-		Header: head, AskedBy: by.Name, RequestedBy: r.doc.RequestedBy,
+		Header: head, AskedBy: by.Name, RequestedBy: r.doc.RequestedBy, Origin: cmp.Or(spec.Origin, Origin{Kind: FromOther}),
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: r.plan, PolicySerial: p.Serial(),
 		ByAgent: by.Agent, Call: spec.Call, draft: r.wait.drafted,
 	}, alreadyStopped, nil

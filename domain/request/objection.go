@@ -101,7 +101,7 @@ func (in *Streams) IsRequester(caller string) bool {
 	case isSharedLogin(caller):
 		return false
 	case made != nil:
-		byProgram := made.ByAgent || strings.HasPrefix(doc.Reason, made.AskedBy+AskedHost)
+		byProgram := made.ByAgent || made.Origin.Kind == FromTool
 		inItsName := isPerson(caller, made.RequestedBy) || isPerson(made.AskedBy, caller)
 		return caller == made.AskedBy || (inItsName && !byProgram)
 	case found:

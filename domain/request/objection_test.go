@@ -38,21 +38,23 @@ func TestNoFollowsTheGuestAndItsSnapshot(t *testing.T) {
 
 func TestOnlyTheRequesterWithdrawsWithoutSayingNo(t *testing.T) {
 	for _, c := range []struct {
-		askedBy, reason, caller string
-		want                    bool
+		askedBy string
+		origin  request.OriginKind
+		caller  string
+		want    bool
 	}{
-		{"laptop", "retired", "alice", true},
-		{"laptop", "retired", "alice@pve", true},
-		{"laptop", "retired", "bob", false},
-		{"terraform", "terraform" + request.AskedHost, "terraform", true},
-		{"terraform", "terraform" + request.AskedHost, "alice", false},
-		{"agent", "retired", "alice", false},
-		{gate.Tokenless, "retired", gate.Tokenless, false},
-		{"root (local)", "retired", "root (local)", false},
+		{"laptop", request.FromOther, "alice", true},
+		{"laptop", request.FromOther, "alice@pve", true},
+		{"laptop", request.FromOther, "bob", false},
+		{"terraform", request.FromTool, "terraform", true},
+		{"terraform", request.FromTool, "alice", false},
+		{"agent", request.FromOther, "alice", false},
+		{gate.Tokenless, request.FromOther, gate.Tokenless, false},
+		{"root (local)", request.FromOther, "root (local)", false},
 	} {
 		var in request.Streams
 		in.Request.Made = &request.Made{AskedBy: c.askedBy, RequestedBy: "alice", ByAgent: c.askedBy == "agent"}
-		in.Request.Order.Reason = c.reason
+		in.Request.Made.Origin.Kind = c.origin
 		if got := in.IsRequester(c.caller); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}

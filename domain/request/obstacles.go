@@ -196,7 +196,7 @@ func (d *Desk) observeFor(
 	}
 	return seen, slices.Concat(
 		host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen), host.UnagreedLeftovers(doc, seen, plan.Leaves),
-		host.UnshownUnread(doc, seen, host.UnreadIn(plan)),
+		host.UnshownUnread(doc, seen, plan.UnreadGuests()),
 	), nil
 }
 

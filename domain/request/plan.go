@@ -42,7 +42,9 @@ func (d *Desk) withActiveJobs(ctx context.Context, plan op.Plan, w draftWait) op
 	}
 	cluster, err := d.cfg.Host.RetentionOf(ctx, plan.Target.Guest.VMID)
 	if err != nil {
-		plan.Unknown = append(plan.Unknown, op.PlanGap{What: op.UnknownPruning, Why: err.Error()})
+		plan.Unknown = append(plan.Unknown, op.PlanGap{
+			Kind: op.GapPruning, What: "whether a backup job prunes its backups while it waits", Why: err.Error(),
+		})
 		return plan
 	}
 	jobs := cluster.ActiveJobs(plan, true)
@@ -80,6 +82,7 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 		}
 		p.Remains = p.Remains[:len(p.Remains)/2]
 		p.Unknown[len(p.Unknown)-1] = op.PlanGap{
+			Kind: op.GapOther,
 			What: "the rest of what remains",
 			Why:  fmt.Sprintf("%d things are left out, as the list is too long for a request; writ plan shows them", all-len(p.Remains)),
 		}

@@ -121,6 +121,8 @@ type Spec struct {
 
 	// AtGateway means that a client has sent the call to the gateway. Only that can lead to a host-call.
 	AtGateway bool
+	// Origin defaults to FromOther.
+	Origin Origin
 
 	// Cover may let a standing order with undo approve the request. nil: people are asked.
 	Cover Cover
@@ -164,7 +166,8 @@ type Request struct {
 	State       State
 	RequestedBy string // see [Caller.Requester]
 	AskedBy     string // the caller's name
-	ByAgent     bool   // the caller is an AI agent, which wrote the reason
+	Origin      Origin
+	ByAgent     bool // the caller is an AI agent, which wrote the reason
 	MadeAt      time.Time
 	After       op.Nonce  // of the request for the guest's shutdown, which must succeed first; empty if there is none
 	SetAside    op.Nonce  // of the guest's stay in the recycle bin; empty if it doesn't go there first

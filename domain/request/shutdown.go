@@ -41,7 +41,7 @@ func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, 
 			Class: op.GuestShutdown, Target: spec.Intent.Target.Clone(),
 			Params: op.Params{ForceStop: spec.Intent.Params.ForceStop, Timeout: spec.Intent.Params.Timeout},
 		},
-		Reason: spec.Reason, ValidFor: spec.ValidFor, Strict: spec.Strict, Means: spec.Means,
+		Reason: spec.Reason, Origin: spec.Origin, ValidFor: spec.ValidFor, Strict: spec.Strict, Means: spec.Means,
 	}
 	spec.Intent.Params.ForceStop, spec.Intent.Params.Timeout = nil, nil
 	first, stopped, err := d.buildRequest(ctx, epoch, op.NonceOf(d.cfg.Service.Random()), by, stop)

@@ -303,7 +303,7 @@ func TestReportNeverInventsTheAbsenceOfBackups(t *testing.T) {
 		{Kind: op.PlanBackup, Name: "pbs:new", Time: 2},
 		{Kind: op.PlanOtherBackup, Name: "pbs:other"},
 	}
-	gap := []op.PlanGap{{What: "backups on storage nfs", Why: "offline"}}
+	gap := []op.PlanGap{{Kind: op.GapBackups, What: "backups on storage nfs", Why: "offline"}}
 	for _, tt := range []struct {
 		plan       *op.Plan
 		want, page string

@@ -19,7 +19,8 @@ const maxInvolved = 128
 // parties are the people and programs of an op, besides its requester.
 type parties struct {
 	// AskedBy is the caller that made the request.
-	AskedBy string `json:"asked_by,omitempty"`
+	AskedBy string         `json:"asked_by,omitempty"`
+	Origin  request.Origin `json:"origin,omitzero"`
 	// Involved are the other callers, approvers and settlers, of all attempts.
 	Involved []string `json:"involved,omitempty"`
 }
@@ -45,7 +46,7 @@ func (p *parties) involveSettlers(r *op.Resolved) {
 // noteRequester keeps the caller of a new request. For a removal, it also keeps the requester: the op that puts the guest into the
 // recycle bin only names the caller, and is the removal's only row while the guest waits.
 func noteRequester(view *projections.Changes, n op.Nonce, made *request.Made) {
-	view.SetValue(partiesOf+string(n), parties{AskedBy: made.AskedBy})
+	view.SetValue(partiesOf+string(n), parties{AskedBy: made.AskedBy, Origin: made.Origin})
 
 	d, err := request.ParseDocument(made.Document)
 	if err == nil && d.SetAside != "" && !d.AtOnce {
@@ -79,7 +80,7 @@ func (r *row) takeParties(ctx context.Context, view *projections.Changes) error 
 	}
 
 	p, err := projections.Row[parties](ctx, view, partiesOf+r.Nonce)
-	r.AskedBy = p.AskedBy
+	r.AskedBy, r.Origin = p.AskedBy, p.Origin
 	for _, name := range p.Involved {
 		r.involve(name)
 	}

@@ -254,7 +254,7 @@ func (r *row) op() Op {
 		Began: r.Began, Since: r.At, Position: r.Position, Class: r.Class, Target: r.Target, Name: r.Name, Node: r.Node, UPID: r.UPID,
 		Effect: r.Effect, Kind: r.Kind, Message: r.Message,
 		Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
-		Reason: r.Reason, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Involved: r.Involved, Identity: r.Identity,
+		Reason: r.Reason, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Origin: r.Origin, Involved: r.Involved, Identity: r.Identity,
 		Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
 		Title: r.Title, Values: r.Values, Retried: r.retriedWithEffect(),
 	}

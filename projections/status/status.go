@@ -109,6 +109,8 @@ type Op struct {
 	Reason, RequestedBy string
 	// AskedBy is the caller that made the op's request, such as a tool, an agent or a login.
 	AskedBy string
+	// Origin is that request's; zero if the op had none.
+	Origin request.Origin
 	// Involved are the submitters, approvers and settlers, of all attempts. For a guest-set-aside, it is the removal's requester.
 	Involved []string
 	// Identity describes the guest that the op was for; see IdentityOf.
@@ -126,7 +128,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 19
+const format = 20
 
 var gateStreams = op.GateStream("")
 
@@ -256,7 +258,8 @@ func follow(ctx context.Context, view *projections.Changes, n op.Nonce, e events
 	case request.TypeMade:
 		view.Delete(called + string(n))
 		// The view of requests and the audit report what can't be read.
-		if made, err := op.DecodeAs(e.Type, e.Data, new(request.Made)); err == nil {
+		event, _ := request.Decode(e.Type, e.Data)
+		if made, ok := event.(*request.Made); ok {
 			view.Set(asked+string(n), made.Document)
 			noteRequester(view, n, made)
 			if made.ByAgent {

@@ -91,35 +91,38 @@ type OpList struct {
 
 // An OpItem is an op in the view's lists.
 type OpItem struct {
-	Nonce         string    `json:"nonce,omitempty" doc:"The full nonce, for looking up the operation. Omitted if the stream's name has no valid nonce."`
-	OpID          string    `json:"op_id,omitempty" doc:"The newest attempt."`
-	State         string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
-	Attempt       int       `json:"attempt" doc:"The number of attempts."`
-	Began         time.Time `json:"began" doc:"The time in the first event. If that event is unreadable, the time when it was stored."`
-	Retried       time.Time `json:"retried,omitzero" doc:"When a later attempt began that has ended with an effect, or may have."`
-	Since         time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
-	Outcome       string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
-	Class         string    `json:"class,omitempty"`
-	Title         string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
-	Target        Target    `json:"target"`
-	Name          string    `json:"name,omitempty" doc:"The name of the guest that the operation was ordered for."`
-	Identity      string    `json:"identity,omitempty" doc:"The guest's SMBIOS UUID or writ-id. It distinguishes guests that had the same number. Omitted if unknown."`
-	Node          string    `json:"node,omitempty" doc:"The node that the request went to."`
-	UPID          string    `json:"upid,omitempty" doc:"The host's task, if known."`
-	Effect        string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the newest attempt did to the host."`
-	Kind          string    `json:"kind,omitempty" doc:"The kind of failure, for programs."`
-	Detail        string    `json:"detail,omitempty" doc:"Why the operation failed or was voided, or what it is waiting for. Long texts are truncated."`
-	Reason        string    `json:"reason,omitempty" doc:"Why it was ordered."`
-	RequestedBy   string    `json:"requested_by,omitempty" doc:"Who requested it."`
-	AskedBy       string    `json:"asked_by,omitempty" doc:"The caller that made its request, such as a tool, an agent or a login. It may work for requested_by."`
-	Signers       []string  `json:"signers,omitempty" nullable:"false" doc:"Who signed it."`
-	Role          string    `json:"role,omitempty"`
-	Keyless       bool      `json:"keyless,omitzero" doc:"The operation is benign, and ran without a signature."`
-	SetAside      string    `json:"set_aside,omitempty" doc:"The id of the guest's stay in the recycle bin, which ended when the operation was withdrawn."`
-	EndedBy       string    `json:"ended_by,omitempty" doc:"Who withdrew it. Omitted if the service did."`
-	StandingOrder string    `json:"standing_order,omitempty" doc:"The nonce of the standing order under which a program ordered the operation. signers then lists the people who signed that standing order."`
-	Corrupt       string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
-	Values        []string  `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
+	Nonce       string    `json:"nonce,omitempty" doc:"The full nonce, for looking up the operation. Omitted if the stream's name has no valid nonce."`
+	OpID        string    `json:"op_id,omitempty" doc:"The newest attempt."`
+	State       string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
+	Attempt     int       `json:"attempt" doc:"The number of attempts."`
+	Began       time.Time `json:"began" doc:"The time in the first event. If that event is unreadable, the time when it was stored."`
+	Retried     time.Time `json:"retried,omitzero" doc:"When a later attempt began that has ended with an effect, or may have."`
+	Since       time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
+	Outcome     string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
+	Class       string    `json:"class,omitempty"`
+	Title       string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
+	Target      Target    `json:"target"`
+	Name        string    `json:"name,omitempty" doc:"The name of the guest that the operation was ordered for."`
+	Identity    string    `json:"identity,omitempty" doc:"The guest's SMBIOS UUID or writ-id. It distinguishes guests that had the same number. Omitted if unknown."`
+	Node        string    `json:"node,omitempty" doc:"The node that the request went to."`
+	UPID        string    `json:"upid,omitempty" doc:"The host's task, if known."`
+	Effect      string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the newest attempt did to the host."`
+	Kind        string    `json:"kind,omitempty" doc:"The kind of failure, for programs."`
+	Detail      string    `json:"detail,omitempty" doc:"Why the operation failed or was voided, or what it is waiting for. Long texts are truncated."`
+	Reason      string    `json:"reason,omitempty" doc:"Why it was ordered."`
+	RequestedBy string    `json:"requested_by,omitempty" doc:"Who requested it."`
+	AskedBy     string    `json:"asked_by,omitempty" doc:"The caller that made its request, such as a tool, an agent or a login. It may work for requested_by."`
+
+	Origin RequestOrigin `json:"origin,omitzero" doc:"Where its request came from. Omitted if it had none."`
+
+	Signers       []string `json:"signers,omitempty" nullable:"false" doc:"Who signed it."`
+	Role          string   `json:"role,omitempty"`
+	Keyless       bool     `json:"keyless,omitzero" doc:"The operation is benign, and ran without a signature."`
+	SetAside      string   `json:"set_aside,omitempty" doc:"The id of the guest's stay in the recycle bin, which ended when the operation was withdrawn."`
+	EndedBy       string   `json:"ended_by,omitempty" doc:"Who withdrew it. Omitted if the service did."`
+	StandingOrder string   `json:"standing_order,omitempty" doc:"The nonce of the standing order under which a program ordered the operation. signers then lists the people who signed that standing order."`
+	Corrupt       string   `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
+	Values        []string `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
 
 	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`
 }
@@ -284,7 +287,7 @@ func itemOf(o *status.Op) OpItem {
 		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless,
 		StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
 		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy, AskedBy: o.AskedBy,
-		SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
+		Origin: OriginOf(o.Origin), SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
 		Title: o.Title, Values: o.Values, Retried: o.Retried.UTC(),
 	}
 }

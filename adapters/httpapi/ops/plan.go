@@ -175,9 +175,43 @@ type PlanItem struct {
 
 // A PlanGap is something that could not be read.
 type PlanGap struct {
+	Kind      string `json:"kind,omitempty" enum:"backups,pruning,offline-guests,refused-guests,other" doc:"What the gap may hide. backups: some backups. pruning: a job that prunes the guest's backups while it waits. offline-guests, refused-guests: guests that use the target's volumes, but whose node is off, or which the host refuses to show."`
 	What      string `json:"what"`
 	Why       string `json:"why" doc:"The cause and the fix, such as a privilege to grant."`
 	TakenAway bool   `json:"taken_away" doc:"The gap affects takes_away, so the plan has no digest."`
+
+	// Unread is a pointer because released programs may compare gaps with ==.
+	Unread *[]UnreadGuests `json:"unread,omitempty" nullable:"false" doc:"The guests of offline-guests and refused-guests. After a wait, an approval only covers those that are named here."`
+}
+
+// UnreadGuests are the guests on one node that couldn't be read.
+type UnreadGuests struct {
+	Node   string   `json:"node"`
+	Guests []string `json:"guests" nullable:"false" doc:"Each guest's type and number, such as qemu/101."`
+	More   int      `json:"more,omitzero" doc:"How many further guests aren't named."`
+}
+
+func gapOf(g op.PlanGap) PlanGap {
+	v := PlanGap{Kind: string(g.Kind), What: g.What, Why: g.Why, TakenAway: g.TakenAway}
+	if g.Unread != nil {
+		v.Unread = new([]UnreadGuests)
+		for _, u := range *g.Unread {
+			*v.Unread = append(*v.Unread, UnreadGuests(u))
+		}
+	}
+	return v
+}
+
+// op reverses gapOf. It also works if the answer lacks the gap's kind.
+func (v PlanGap) op() op.PlanGap {
+	g := op.PlanGap{Kind: op.GapKind(v.Kind), What: v.What, Why: v.Why, TakenAway: v.TakenAway}
+	if v.Unread != nil {
+		g.Unread = new(op.UnreadList)
+		for _, u := range *v.Unread {
+			*g.Unread = append(*g.Unread, op.UnreadGuests(u))
+		}
+	}
+	return g.Decoded()
 }
 
 // PlanOf returns the JSON form of a plan.
@@ -192,7 +226,7 @@ func PlanOf(p op.Plan) Plan {
 		v.Warnings = append(v.Warnings, PlanWarning(w))
 	}
 	for _, g := range p.Unknown {
-		v.Unknown = append(v.Unknown, PlanGap(g))
+		v.Unknown = append(v.Unknown, gapOf(g))
 	}
 	if d, err := p.Digest(); err == nil {
 		v.Digest = d.String()
@@ -315,7 +349,7 @@ func (p Plan) Op() op.Plan {
 		Obstacles: op.DecodeObstacles(p.Obstacles), RemovesProtection: p.RemovesProtection,
 	}
 	for _, g := range p.Unknown {
-		out.Unknown = append(out.Unknown, op.PlanGap(g))
+		out.Unknown = append(out.Unknown, g.op())
 	}
 	return out
 }

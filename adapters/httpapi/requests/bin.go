@@ -99,6 +99,8 @@ type RecycledGuest struct {
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. It then needs no approval."`
 
 	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
+
+	Origin ops.RequestOrigin `json:"origin,omitzero" doc:"Where the request came from."`
 }
 
 // A RecycledList is the content of the recycle bin.
@@ -159,7 +161,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes, r.Unmeasured), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
-			RemovedBy: r.RemovedBy, Status: r.Status,
+			Origin: ops.OriginOf(r.Origin), RemovedBy: r.RemovedBy, Status: r.Status,
 			Standing: standingOf(&r.Request),
 		}
 		if !r.Since.IsZero() {

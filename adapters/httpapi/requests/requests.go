@@ -44,6 +44,8 @@ type OpRequest struct {
 	NotBefore   time.Time `json:"not_before" doc:"The operation doesn't run before this time."`
 	ExpiresAt   time.Time `json:"expires_at" doc:"When the request expires unless it has run. This is when its document expires, or a day after the request was made if its guest only enters the recycle bin with the first approval."`
 
+	Origin ops.RequestOrigin `json:"origin,omitzero" doc:"Where the request came from."`
+
 	StoppedOrders    int               `json:"stopped_orders,omitzero" doc:"Only in the response to a keep: how many orders it has stopped, including this one."`
 	StoppedRotations []StoppedRotation `json:"stopped_rotations,omitempty" nullable:"false" doc:"Only in the response to a keep: the tools that can no longer delete the guest's snapshots."`
 	StoppedTool      *StoppedTool      `json:"stopped_tool,omitempty" doc:"Only in the response to a keep: the tool that had removed the guest. It now needs approval to remove, stop or reboot it."`
@@ -147,6 +149,7 @@ func requestItem(r *request.Request) OpRequest {
 		Nonce: string(r.Nonce), State: string(r.State), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent,
 		MadeAt: r.MadeAt.UTC(), After: string(r.After), SetAside: string(r.SetAside), NotBefore: r.NotBefore.UTC(),
 		ExpiresAt:      r.ExpiresAt.UTC(),
+		Origin:         ops.OriginOf(r.Origin),
 		DocumentSHA256: op.DigestOf(r.Document).String(),
 		Approvals:      make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing,
 		MaySign: append([]string{}, r.MaySign...),

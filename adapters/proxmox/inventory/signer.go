@@ -29,7 +29,7 @@ func (s *Signer) tolerates(err error, what string) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	gap := op.PlanGap{What: what, Why: "the role PVEAuditor can't show that; the service checks it before it acts"}
+	gap := op.PlanGap{Kind: op.GapOther, What: what, Why: "the role PVEAuditor can't show that; the service checks it before it acts"}
 	if !slices.Contains(s.hidden, gap) {
 		s.hidden = append(s.hidden, gap)
 	}

@@ -195,15 +195,18 @@ func addUsers(seen *op.Observed, uses []VolumeUse, skipped SkippedGuests) {
 			seen.SuspectedUsers = append(seen.SuspectedUsers, text)
 		}
 	}
-	all, refused := skipped.Texts()
 	seen.Users = slices.Compact(slices.Sorted(slices.Values(seen.Users)))
-	seen.NotSeen, seen.Unread = addNew(seen.NotSeen, all), addNew(seen.Unread, refused)
+
+	unread := skipped.ByNode()
+	seen.Skipped.Offline = addNew(seen.Skipped.Offline, unread.Offline)
+	seen.Skipped.Refused = addNew(seen.Skipped.Refused, unread.Refused)
+	seen.NotSeen, seen.Unread = seen.Skipped.All().Short().Texts(), seen.Skipped.Refused.Short().Texts()
 }
 
-func addNew(list, more []string) []string {
-	for _, text := range more {
-		if !slices.Contains(list, text) {
-			list = append(list, text)
+func addNew(list, more op.UnreadList) op.UnreadList {
+	for _, guests := range more {
+		if !slices.Contains(list.Texts(), guests.String()) {
+			list = append(list, guests)
 		}
 	}
 	return list

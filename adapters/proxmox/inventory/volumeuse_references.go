@@ -74,10 +74,9 @@ type SkippedGuests struct {
 	Refused []Placement // the host doesn't show their configurations
 }
 
-// Texts names all of the guests, and the refused ones alone.
-func (s SkippedGuests) Texts() (all, refused []string) {
-	refused = offlineTexts(s.Refused)
-	return append(offlineTexts(s.Offline), refused...), refused
+// ByNode groups the guests by their nodes.
+func (s SkippedGuests) ByNode() op.SkippedGuests {
+	return op.SkippedGuests{Offline: groupByNode(s.Offline), Refused: groupByNode(s.Refused)}
 }
 
 // isRefused reports whether the host has denied a read. Other errors may pass, so they fail a search, which is then repeated.
@@ -159,7 +158,7 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	if len(away) > 0 && !s.skipUnreadable {
 		return nil, SkippedGuests{},
 			fmt.Errorf("can't check whether a guest uses it: %s can't be read, as their nodes are off: turn them on",
-				strings.Join(host.ShortenUnread(offlineTexts(away)), "; "))
+				strings.Join(groupByNode(away).Short().Texts(), "; "))
 	}
 
 	l.away, l.found = away, found
@@ -282,8 +281,8 @@ func (l *runningSearch) isOff(ctx context.Context, node string) bool {
 // If there are more, no approval covers them after a wait.
 const maxNamedUnread = 2000
 
-// offlineTexts names the guests of each node. An approval only covers those that it names.
-func offlineTexts(away []Placement) []string {
+// groupByNode names the guests of each node. An approval only covers those that it names.
+func groupByNode(away []Placement) op.UnreadList {
 	byNode := make(map[string][]string)
 	var nodes []string
 	for _, g := range away {
@@ -293,16 +292,16 @@ func offlineTexts(away []Placement) []string {
 		byNode[g.Node] = append(byNode[g.Node], g.String())
 	}
 	slices.Sort(nodes)
-	var parts []string
+
+	var list op.UnreadList
 	for _, node := range nodes {
-		names := byNode[node]
-		slices.Sort(names)
-		parts = append(parts, strings.Join(names, ", ")+" on node "+node)
+		slices.Sort(byNode[node])
+		list = append(list, op.UnreadGuests{Node: node, Guests: byNode[node]})
 	}
 	if len(away) > maxNamedUnread {
-		return host.ShortenUnread(parts)
+		return list.Short()
 	}
-	return parts
+	return list
 }
 
 // ownersListed returns an error if one of the owners exists but isn't listed. The token may lack rights on

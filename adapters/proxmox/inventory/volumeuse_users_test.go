@@ -200,7 +200,7 @@ func TestApprovalCoversExactlyTheUnreadGuestsOfALargeNode(t *testing.T) {
 	r.Node("pve2", pvesim.NodeControl{Up: new(false)})
 	r.Node("pve1", pvesim.NodeControl{Quorate: new(true)})
 	in := proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)
-	shown := host.UnreadIn(r.Plan(in))
+	shown := r.Plan(in).UnreadGuests()
 	held := func() string {
 		seen, _ := r.Look(in)
 		return host.UnshownUnread(signedop.Document{}, seen, shown).String()

@@ -2,7 +2,7 @@
 
 import { element, hostLink, icon } from './element.js';
 import { roundSize } from './order/words.js';
-import { isAboutBackups, isOwnerUnknown, isRestored, missingIn } from './phrases.js';
+import { isOwnerUnknown, isRestored, missingIn } from './phrases.js';
 import { dayText, spanText, time } from './time.js';
 
 export const factList = pairs => element('dl', { class: 'facts' }, pairs.filter(([, ...value]) => value.flat(Infinity).some(Boolean))
@@ -55,6 +55,12 @@ export function trafficText({ traffic = [] }) {
   if (traffic.length - busy > 7) return `Almost none since ${dayText(new Date(traffic[busy + 1].day))}`;
   return `About ${sized(traffic.reduce((n, d) => n + d.bytes, 0) / traffic.length)} a day`;
 }
+
+/**
+ * isAboutBackups reports whether a gap in a plan may hide backups.
+ * @param {{ kind?: string }} gap
+ */
+export const isAboutBackups = gap => gap.kind === 'backups';
 
 // backupOf returns the guest's newest backup in a plan, 'none' or 'unknown'. Earlier guests with its number can have backups, too.
 // For a restore, it returns the backup that is restored, unless that is another guest's.

@@ -39,9 +39,6 @@ export const isRestored = ({ note = '' }) => note.includes('this one is restored
 // missingIn returns the disks that a backup lacks.
 export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
 
-// isAboutBackups reports whether a gap in a plan may hide backups.
-export const isAboutBackups = gap => gap.what.startsWith('backups');
-
 /**
  * inPageWords replaces what a refusal says for programs and terminals.
  * @param {string} message
@@ -70,7 +67,3 @@ export const withoutDigests = text => text.replace(
 
 // isCaller reports whether a recorded name is a caller's. The service's own names are in parentheses.
 export const isCaller = name => !name.startsWith('(') || !name.endsWith(')');
-
-// isByNamedTool reports whether a tool that has a name at the gateway made a request. It mirrors request.ShownRequester.
-export const isByNamedTool = ({ asked_by: caller, reason = '' }) =>
-  reason.startsWith(`${caller} asked Proxmox VE for this`) && !caller.includes('@');

@@ -1,7 +1,7 @@
 // What approvers read about the host. A request's own plan is as old as the request, so it never passes for the present.
 
-import { backupFact, backupWarning, stateText } from './facts.js';
-import { decodeObstacle, isAboutBackups, isAnotherGuest, isRestored } from './phrases.js';
+import { backupFact, backupWarning, isAboutBackups, stateText } from './facts.js';
+import { decodeObstacle, isAnotherGuest, isRestored } from './phrases.js';
 import { relativeText, time } from './time.js';
 
 /**

@@ -4,7 +4,7 @@ import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 import {
-  decodeObstacle, differenceOf, isAnotherGuest, isByNamedTool, isStillRunning, isUnexpected, obstaclesIn, withoutDialError,
+  decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn, withoutDialError,
   withoutDigests,
 } from './phrases.js';
 import { beforeReason, rewordings } from './rewordings.js';
@@ -30,7 +30,8 @@ export const kindText = ({ type }) => type === 'lxc' ? 'container' : 'virtual ma
 // askerText names the author of a request's reason, which may be a tool or an AI agent.
 export function askerText(r) {
   if (r.by_agent) return `AI agent ${r.asked_by}${r.asked_by === r.requested_by ? '' : `, for ${r.requested_by},`}`;
-  return isByNamedTool(r) ? r.asked_by : r.requested_by;
+  const isByNamedTool = r.origin?.kind === 'tool' && !r.asked_by.includes('@'); // as in request.Origin.ShownRequester
+  return isByNamedTool ? r.asked_by : r.requested_by;
 }
 
 // titleOf describes a host-call. Lists of requests have no parameters, and use the service's words.

@@ -28,7 +28,7 @@ func (d *Desk) withSpec(ctx context.Context, p preparation, ask func(request.Cal
 	by := request.Caller{Name: call.by.Client, HostUser: call.by.user(), Tool: !call.by.Page}
 	var cant op.Obstacle
 	err := ask(by, request.Spec{
-		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: call.kept != nil,
+		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Origin: call.by.origin(call.in), Kept: call.kept != nil,
 		Reason: reason(call, p.meaning, why.String()), CallerReason: o.Reason, Cover: p.verdict.cover,
 		Means: func(seen op.Observed) string {
 			if t := d.task(ctx, o); t.Phase == Ended && !t.untried { // people have said no while the target was being read
@@ -68,6 +68,14 @@ func (c Caller) user() string {
 	return user
 }
 
+// origin returns the origin of a request that the client's call leads to.
+func (c Caller) origin(in op.Intent) request.Origin {
+	if !c.Page {
+		return request.Origin{Kind: request.FromTool}
+	}
+	return request.Origin{Kind: request.FromClick, Person: personOf(c.Client), Button: in.About().Button}
+}
+
 // reason describes the order to the people who decide, with the arguments for and against it.
 func reason(call opCall, m client.Meaning, why string) string {
 	var said []string
@@ -76,13 +84,12 @@ func reason(call opCall, m client.Meaning, why string) string {
 		from = ", from " + call.by.Address
 	}
 	if call.by.Page {
-		did := request.Click{Person: personOf(call.by.Client), Button: call.in.About().Button}.String()
-		said = append(said, did+from)
+		said = append(said, call.by.origin(call.in).ClickText()+from)
 		if m.Verdict != client.Means && !m.Unseen {
 			said = append(said, m.Why)
 		}
 	} else {
-		said = append(said, call.by.Client+request.AskedHost+from, m.Why)
+		said = append(said, call.by.Client+" asked Proxmox VE for this"+from, m.Why)
 		if call.in.Class == op.GuestStop || call.in.Class == op.GuestShutdown {
 			said = append(said, "Tools often stop a guest just before they destroy it")
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -213,7 +212,7 @@ func TestLogOnlyNamesOtherGuestsToReadersWhoSeeThem(t *testing.T) {
 
 func TestLogWarnsOfOfflineNodes(t *testing.T) {
 	s := newLogSources(t)
-	s.request.Plan.Unknown = []op.PlanGap{{Why: host.GapOffline + "qemu/106 on node pve2"}}
+	s.request.Plan.Unknown = []op.PlanGap{{Kind: op.GapOffline, Unread: &op.UnreadList{{Node: "pve2", Guests: []string{"qemu/106"}}}}}
 	s.want(Reader{}, "pve2")
 
 	s.task.recycled = true

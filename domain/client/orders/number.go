@@ -132,8 +132,13 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 
 	switch o := t.Order; {
 	case t.untried:
+		origin := request.FromTool
+		if by.Page {
+			origin = request.FromOther // the person was creating a guest, and hasn't clicked Remove
+		}
+
 		_, err = d.cfg.Requests.Make(ctx, request.Caller{Name: by.Client, HostUser: by.user(), Tool: true}, request.Spec{
-			Intent: o.Intent, Nonce: o.Nonce, AtOnce: true,
+			Intent: o.Intent, Nonce: o.Nonce, AtOnce: true, Origin: request.Origin{Kind: origin},
 			Reason: fmt.Sprintf("%s removed this guest on %s, and needs its number for a new one", by.Client, text.Minute(g.MarkedAt)),
 			Means: func(now op.Observed) string {
 				if now.Digest != seen.Digest { // it may have been kept

@@ -196,11 +196,11 @@ type (
 		Keeps   []bin.Keep       // that bar the op if they are about its guest
 		Holds   []bin.Guest      // waits that stop the op unless their guests are gone
 		Others  []OtherWait
-		Delayed bool        // its request was made for a later time
-		Shown   []string    // the unread guests that its approvers were shown
-		Kept    string      // for a wipe: any guest that was kept after its order
-		Held    *bin.Guest  // for a wipe: any guest whose wait stops it
-		Owner   op.Observed // of a volume; only read if there is a wait or a keep
+		Delayed bool          // its request was made for a later time
+		Shown   op.UnreadList // the unread guests that its approvers were shown
+		Kept    string        // for a wipe: any guest that was kept after its order
+		Held    *bin.Guest    // for a wipe: any guest whose wait stops it
+		Owner   op.Observed   // of a volume; only read if there is a wait or a keep
 		Err     error
 	}
 	// LateNoesRead has Err set if the ledger could not be read.

@@ -69,7 +69,7 @@ func (s *Story) Made(askedBy, requestedBy string) eventstore.Recorded {
 		s.t.Fatal(err)
 	}
 	return s.Append(&request.Made{
-		Header: s.Header(), AskedBy: askedBy, RequestedBy: requestedBy,
+		Header: s.Header(), AskedBy: askedBy, RequestedBy: requestedBy, Origin: request.Origin{Kind: request.FromOther},
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: 1,
 	})
 }

@@ -61,7 +61,8 @@ export async function show(place, [nonce], context) {
     const events = answer.events;
     const started = events.find(e => e.type === 'OpStarted')?.data;
     const failed = events.findLast(e => e.type === 'OpFailed')?.data;
-    const account = accountOf({ asked_by: request?.asked_by, by_agent: request?.by_agent, ...answer, params: started?.intent?.params });
+    const asker = { asked_by: request?.asked_by, by_agent: request?.by_agent, origin: request?.origin };
+    const account = accountOf({ ...asker, ...answer, params: started?.intent?.params });
     const { headline } = account, blocked = account.is === 'blocked';
     const spared = blocked && namesIn(answer.status.failure.why)?.found;
     const op = { ...answer, name: spared || answer.name };

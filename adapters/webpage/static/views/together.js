@@ -4,11 +4,10 @@
 import { insisting, textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew, reveal } from '../element.js';
-import { addressWarnings, backupWarning, planWarnings, pruneWarnings } from '../facts.js';
+import { addressWarnings, backupWarning, isAboutBackups, planWarnings, pruneWarnings } from '../facts.js';
 import { effectOn, freezeNote, readFreeze } from '../frozen.js';
 import { callEach } from '../keepmany.js';
 import { toldOnce } from '../once.js';
-import { isAboutBackups } from '../phrases.js';
 import { knownObstacles, uncheckedWarning } from '../present.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';

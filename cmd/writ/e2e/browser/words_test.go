@@ -77,6 +77,6 @@ func writtenPhrases() map[string]any {
 		})
 	return map[string]any{
 		"obstacles": why, "message": why.String(), "ownerUnknown": []string{op.NoteOwnerUnknown, op.NoteOwnerUnchecked},
-		"restored": op.NoteRestored, "without": op.NoteWithout, "gap": op.GapBackups, "service": bin.ByBin,
+		"restored": op.NoteRestored, "without": op.NoteWithout, "service": bin.ByBin,
 	}
 }

@@ -304,7 +304,7 @@ func TestShowPlan(t *testing.T) {
 				Text:  "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)",
 			},
 		},
-		Unknown: []op.PlanGap{{What: "backups of guest 105 on storage attic", Why: "the storage is disabled"}},
+		Unknown: []op.PlanGap{{Kind: op.GapBackups, What: "backups of guest 105 on storage attic", Why: "the storage is disabled"}},
 	}
 	var b strings.Builder
 	writfile.ShowPlan(console.SafeWriter{W: &b}, p)

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
@@ -265,6 +267,61 @@ func keptInAnyRow(at string, was, is any) (lost []string) {
 	return lost
 }
 
+func TestReleasedRequestsHaveTheSameMembersAsNewOnes(t *testing.T) {
+	show := func(t *testing.T, guest string) (r requests.OpRequest) {
+		must(t, json.Unmarshal(stdoutOf(t, "--json", "requests", "show", guest), &r))
+		return r
+	}
+	click := func(person string) ops.RequestOrigin {
+		return ops.RequestOrigin{Kind: "click", Person: person, Button: "Remove"}
+	}
+	tool, other := ops.RequestOrigin{Kind: "tool"}, ops.RequestOrigin{Kind: "other"}
+
+	inEachInstallation(t, 0, func(t *testing.T, w *servicetest.World, release int) {
+		startInstallation(w)
+
+		// 140 to 142 are requested now, in the same ways as 155, 151 and 152 were.
+		for _, vmid := range []int{141, 142} {
+			w.Sim.DestroyGuest(vmid)
+			_, err := w.Sim.AddGuest(pvesim.Guest{VMID: vmid})
+			must(t, err)
+		}
+		stdoutOf(t, "request", "--qemu", "140", "--reason", "ben clicked Remove in Proxmox VE")
+		w.Call(w.Gateway, http.MethodDelete, "/nodes/pve1/qemu/141")
+		fromPage, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, w.Gateway+"/api2/json/nodes/pve1/qemu/142", nil)
+		must(t, err)
+		fromPage.Header.Set("Authorization", "PVEAPIToken=terraform@pve!tf=secret")
+		fromPage.Header.Set("X-Requested-With", "XMLHttpRequest")
+		w.Send(fromPage)
+		clocktest.Pass(10 * time.Second)
+
+		for guest, want := range map[string]ops.RequestOrigin{
+			"150": click("ben"), "151": tool, "152": click("terraform@pve!tf"), "153": tool, "154": other, "155": click("ben"),
+			"140": other, "141": tool, "142": click("terraform@pve!tf"),
+		} {
+			if got := show(t, guest).Origin; got != want {
+				t.Errorf("guest %s: got the origin %+v, want %+v", guest, got, want)
+			}
+		}
+
+		kinds := map[string]string{"114": "backups", "120": "offline-guests"}
+		if release >= withGuestStreams {
+			kinds["113"] = "pruning"
+		}
+		for guest, kind := range kinds {
+			gaps := show(t, guest).Plan.Unknown
+			if !slices.ContainsFunc(gaps, func(g ops.PlanGap) bool { return g.Kind == kind }) {
+				t.Errorf("guest %s: got the gaps %+v, want one of the kind %s", guest, gaps, kind)
+			}
+		}
+
+		// Subscribers get each event as it was stored, so only the new requests have the members.
+		if n := bytes.Count(stdoutOf(t, "--json", "events", "tail", "--types", "RequestMade"), []byte(`"origin":`)); n != 3 {
+			t.Errorf("%d events have an origin, want 3", n)
+		}
+	})
+}
+
 func wantGuests(w *servicetest.World, exist bool, vmids ...int) {
 	w.T.Helper()
 	for _, vmid := range vmids {
@@ -317,11 +374,13 @@ func TestReleasedInstallationFinishesItsWork(t *testing.T) {
 			}
 		}
 		wantGuests(w, release < withGuestStreams, 120)
+		wantGuests(w, true, 121) // the later recordings requested it while the node was on
 
 		must(t, w.Sim.Node("pve3", pvesim.NodeControl{Up: new(true)}))
 		w.Call(w.Gateway, http.MethodDelete, "/nodes/pve1/qemu/201") // the tool's own guest, under its standing order
 		clocktest.Pass(5 * time.Minute)
 		wantGuests(w, false, 120, 201)
+		wantGuests(w, release < withGuestStreams, 121)
 
 		w.WantSound()
 	})

@@ -28,6 +28,5 @@ test('only the field says what an obstacle is about', () => {
 test('the phrases that the service writes', () => {
   for (const note of written.ownerUnknown) assert.equal(phrases.isOwnerUnknown({ note: `any words; ${note}` }), true);
   assert.equal(phrases.missingIn({ note: `${written.without}scsi1; any words` }), 'scsi1');
-  assert.equal(phrases.isAboutBackups({ what: `${written.gap}anywhere` }), true);
   assert.deepEqual([written.service, 'alice', '(ops)@pve'].map(phrases.isCaller), [false, true, true]);
 });

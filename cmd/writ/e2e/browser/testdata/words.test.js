@@ -35,10 +35,10 @@ test('every class has words', () => {
 });
 
 test('lists name a tool, and not its user on the host', () => {
-  const asked = (caller, reason = `${caller} asked Proxmox VE for this`) => askerText({ asked_by: caller, requested_by: 'tf', reason });
+  const asked = (caller, kind = 'tool') => askerText({ asked_by: caller, requested_by: 'tf', origin: { kind } });
   assert.equal(asked('terraform'), 'terraform');
   assert.equal(asked('tf@pve!ci'), 'tf');
-  assert.equal(asked('portal', 'terraform asked Proxmox VE for this'), 'tf');
+  assert.equal(asked('portal', 'other'), 'tf');
 });
 
 test('each outcome of an order has its words', () => {

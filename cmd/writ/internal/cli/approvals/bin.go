@@ -109,7 +109,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
 			apiclient.TargetText(g.Target, g.Name), g.OrderStatus().Guest, destroyed(g),
-			size, console.OneLine(request.ShownRequester(g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
+			size, console.OneLine(ops.ShownRequester(g.Origin, g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
 

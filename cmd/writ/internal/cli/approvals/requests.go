@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
@@ -87,7 +88,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.NoUndo && r.IsWaiting() {
 				state = request.NoBinLabel + ", " + state
 			}
-			asker := console.OneLine(request.ShownRequester(r.RequestedBy, r.AskedBy, r.Reason))
+			asker := console.OneLine(ops.ShownRequester(r.Origin, r.RequestedBy, r.AskedBy, r.Reason))
 			if r.ByAgent {
 				asker += " (AI agent)"
 			}

@@ -263,7 +263,7 @@ func (s *status) requestsText(w io.Writer) {
 		if r.NoUndo {
 			what = request.NoBinLabel + ": " + what
 		}
-		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, request.ShownRequester(r.RequestedBy, r.AskedBy, r.Reason)))
+		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, ops.ShownRequester(r.Origin, r.RequestedBy, r.AskedBy, r.Reason)))
 	}
 	printRest(w, len(s.ToApprove)-statusRows, "writ requests")
 

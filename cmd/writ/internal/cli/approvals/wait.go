@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -154,7 +153,7 @@ func planWarnings(r *requests.OpRequest) []string {
 		return nil
 	}
 	warnings := append(r.Plan.Op().AddressWarnings(), apiclient.PruneWarnings(r)...)
-	for _, guests := range host.ShortenUnread(host.UnreadIn(r.Plan.Op())) {
+	for _, guests := range r.Plan.Op().UnreadGuests().Short().Texts() {
 		warnings = append(warnings, guests+" couldn't be read, and may use its disks. An approval accepts that")
 	}
 	return warnings

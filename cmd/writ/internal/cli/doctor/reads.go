@@ -8,7 +8,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -61,12 +60,12 @@ func (dr *doctor) checkGuests(ctx context.Context) []inventory.Placement {
 	}
 	guests = slices.DeleteFunc(guests, func(g inventory.Placement) bool { return unread[g.Guest] })
 
-	if _, refused := skipped.Texts(); len(refused) > 0 {
+	if refused := skipped.ByNode().Refused; len(refused) > 0 {
 		first := skipped.Refused[0]
 		_, why := dr.host.ReadConfig(ctx, first.Node, first.Guest)
 		dr.diagnosis.add(Warn, check, "run the commands below, if there are any. Until then, people must approve every destroy,\n"+
 			"no volume is deleted, and nothing is done to these guests", "can't read %s\n%v",
-			strings.Join(host.ShortenUnread(refused), "; "), why)
+			strings.Join(refused.Short().Texts(), "; "), why)
 	} else {
 		dr.diagnosis.ok(check, "read the configuration of %s", console.Count(len(guests), "guest", "guests"))
 	}

@@ -257,7 +257,7 @@ func activityRow(item ops.ActivityItem) string {
 		if o.Status != nil && !o.Status.HasBegun() {
 			outcome = o.Status.ShownWord()
 		}
-		who := request.ShownRequester(o.RequestedBy, o.AskedBy, o.Reason)
+		who := ops.ShownRequester(o.Origin, o.RequestedBy, o.AskedBy, o.Reason)
 		if o.State == "voided" {
 			who = cmp.Or(o.EndedBy, "the service")
 		}

@@ -105,7 +105,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 	} else {
 		a.showBackups(ctx, pve, d.Intent())
 		writfile.PlanGaps(console.SafeWriter{W: a.Err},
-			append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
+			append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.Skipped)...))
 	}
 
 	obstacles := host.Unmet(d.Intent(), *d, seen)
