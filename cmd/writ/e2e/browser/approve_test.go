@@ -131,8 +131,8 @@ func (w *four) severalAtOnce(t *testing.T) {
 			p.meets(`const answer = await real(path, options)
 				if (path !== '/v1/requests/` + string(asked[2]) + `' || !answer.ok) return answer
 				const request = await answer.json()
-				request.plan.unknown.push({what: 'backups of guest 152', why: 'the storage is disabled'})
-				request.plan.unknown.push({what: 'whether its disks are used by lxc/471', why: 'the host refuses to show the configuration'})
+				request.plan.unknown.push({kind: 'backups', what: 'backups of guest 152', why: 'the storage is disabled'})
+				request.plan.unknown.push({kind: 'refused-guests', what: 'whether its disks are used by lxc/471', why: 'the host refuses to show the configuration'})
 				return new Response(JSON.stringify(request))`)
 		}
 		p.clicks("Destroy 3 guests")

@@ -252,10 +252,10 @@ test('what needs the reader', () => {
 });
 
 test('what is known of a guest', () => {
-  const backup = { kind: 'backup', made: '2026-11-23T02:00:00Z' }, gap = { what: 'backups of guest 105 on storage pbs' };
+  const backup = { kind: 'backup', made: '2026-11-23T02:00:00Z' }, gap = { kind: 'backups', what: 'backups of guest 105 on storage pbs' };
   assert.equal(backupOf({ remains: [{ ...backup, made: '2026-11-22T02:00:00Z' }, backup], unknown: [gap] }), backup);
   assert.equal(backupOf({ remains: [], unknown: [gap] }), 'unknown');
-  assert.equal(backupOf({ remains: [], unknown: [{ what: 'HA' }] }), 'none');
+  assert.equal(backupOf({ remains: [], unknown: [{ kind: 'other', what: 'HA' }] }), 'none');
   const unsure = { ...backup, made: '2026-11-24T02:00:00Z', note: 'can\'t tell whose it is: of virtual machine "web"' };
   assert.equal(backupOf({ remains: [backup, unsure], unknown: [] }), backup);
   assert.equal(backupOf({ remains: [unsure], unknown: [] }), 'unknown');
