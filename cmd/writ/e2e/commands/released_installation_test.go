@@ -308,6 +308,9 @@ func TestReleasedRequestsHaveTheSameMembersAsNewOnes(t *testing.T) {
 		if release >= withGuestStreams {
 			kinds["113"] = "pruning"
 		}
+		if release >= 20 {
+			kinds["121"] = "refused-guests"
+		}
 		for guest, kind := range kinds {
 			gaps := show(t, guest).Plan.Unknown
 			if !slices.ContainsFunc(gaps, func(g ops.PlanGap) bool { return g.Kind == kind }) {
