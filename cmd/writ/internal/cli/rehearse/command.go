@@ -144,7 +144,7 @@ func (d *drill) run(ctx context.Context, version string) error {
 		return err
 	}
 	defer leave()
-	d.host = host{session}
+	d.host = newHost(session)
 	hostVersion, err := session.Reader.Version(ctx)
 	if err != nil {
 		return err

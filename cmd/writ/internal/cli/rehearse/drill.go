@@ -244,7 +244,7 @@ func (d *drill) requestRollback(ctx context.Context, g *guest) error {
 		return err
 	}
 
-	// The rollback of a running guest needs more rights. A machine without a system is harmless to start, but needs KVM.
+	// The rollback of a running guest needs more rights. A machine without a system is harmless to start.
 	if g.Guest.Type == op.QEMU {
 		if err := d.host.runTask(ctx, g, d.Now(), "/status/start", nil); err != nil {
 			g.notStarted = true

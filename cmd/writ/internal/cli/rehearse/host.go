@@ -17,13 +17,34 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	hostrules "github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/wait"
 )
 
 // This file has every change that the administrator's session makes to a guest: it creates one, takes a snapshot or a backup,
 // sets the memory, and starts or stops it. None of them takes stored data away.
 
 // A host is Proxmox VE, as an administrator sees it.
-type host struct{ setup.Session }
+type host struct {
+	setup.Session
+
+	busy chan struct{} // is full while one of the rehearsal's own tasks is running
+}
+
+func newHost(s setup.Session) host { return host{s, make(chan struct{}, 1)} }
+
+// post starts a task on a node, and waits for its end. It runs one task at a time, because the host can fail to start a task just
+// when another one ends (pve-common RESTEnvironment.pm#fork_worker).
+func (h host) post(ctx context.Context, as *access.Administrator, node, path string, form url.Values) (task string, _ error) {
+	if !wait.ForSlot(ctx, h.busy) {
+		return "", ctx.Err()
+	}
+	defer func() { <-h.busy }()
+
+	if err := as.Do(ctx, http.MethodPost, path, form, &task); err != nil {
+		return "", err
+	}
+	return task, h.Await(ctx, node, task)
+}
 
 const (
 	guestNotes   = "A test guest of writ rehearse, which also removes it."
@@ -63,13 +84,11 @@ func (h host) create(ctx context.Context, g *guest) error {
 		form.Set("name", g.Expect.Name)
 		form.Set("net0", "virtio="+g.Expect.MAC+",link_down=1")
 		form.Set("scsi0", disk)
+		form.Set("kvm", "0") // so that a node without KVM can start it, and back it up
 	}
 
-	var task string
-	if err := h.Do(ctx, http.MethodPost, "/nodes/"+g.Node+"/"+string(g.Guest.Type), form, &task); err != nil {
-		return err
-	}
-	return h.Await(ctx, g.Node, task)
+	_, err := h.post(ctx, h.Administrator, g.Node, "/nodes/"+g.Node+"/"+string(g.Guest.Type), form)
+	return err
 }
 
 // findBridge returns an active bridge of a node; empty if it has none. If a container's network device has no bridge, the host
@@ -175,11 +194,8 @@ func (h host) runTask(ctx context.Context, g *guest, now time.Time, path string,
 		return err
 	}
 
-	var task string
-	if err := h.As(token).Do(ctx, http.MethodPost, api.GuestPath(g.Node, g.Guest)+path, form, &task); err != nil {
-		return err
-	}
-	return h.Await(ctx, g.Node, task)
+	_, err = h.post(ctx, h.As(token), g.Node, api.GuestPath(g.Node, g.Guest)+path, form)
+	return err
 }
 
 // stop stops a test guest that is running.
@@ -211,14 +227,9 @@ func (h host) backUp(ctx context.Context, g *guest) error {
 		"lockwait":  {"1"}, // in minutes; behind another backup, the task would outlast the rehearsal
 	}
 
-	var task string
-	if err := h.Do(ctx, http.MethodPost, "/nodes/"+g.Node+"/vzdump", form, &task); err != nil {
+	task, err := h.post(ctx, h.Administrator, g.Node, "/nodes/"+g.Node+"/vzdump", form)
+	if err == nil || task == "" {
 		return err
-	}
-
-	err := h.Await(ctx, g.Node, task)
-	if err == nil {
-		return nil
 	}
 
 	ended, _ := h.Reader.Task(ctx, task) // without the log, the error still names the task

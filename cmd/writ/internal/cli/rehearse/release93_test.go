@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -25,7 +26,7 @@ func TestRehearsalRollsARunningMachineBack(t *testing.T) {
 			cluster.Fault{}, console.ExitFailed, "passed passed passed passed failed passed",
 		},
 		"the node can't start it": {
-			cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmstart", Stage: cluster.StageStart, Text: "no KVM"}, console.ExitOK, allPassed,
+			cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmstart", Stage: cluster.StageStart, Text: "no memory"}, console.ExitOK, allPassed,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -110,4 +111,24 @@ func TestRehearsalBacksUpAtAFullRetention(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRehearsalRunsItsOwnTasksOneAtATime(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newWorld(t, "9.3", nil)
+		for _, typ := range []string{"qmcreate", "vzcreate", "qmsnapshot", "vzsnapshot", "qmstart"} {
+			_, err := w.Sim.Inject(cluster.Fault{Kind: cluster.TaskDelay, TaskType: typ, Stage: cluster.StageStart, Delay: time.Second, Times: -1})
+			must(t, err)
+		}
+
+		w.Intercept(func(r *http.Request) {
+			if running := w.Sim.Running(); byAdministrator(r) && changesGuest(r) && r.Method == http.MethodPost && len(running) > 0 {
+				t.Errorf("%s was sent beside %s", r.URL.Path, running[0].UPID)
+			}
+		})
+
+		o := runRehearsal(t.Context(), w, "--storage", "local-lvm,local-zfs", "--json")
+		o.want(t, console.ExitOK, allPassed, allPassed, allPassed)
+	})
 }
