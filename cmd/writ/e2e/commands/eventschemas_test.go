@@ -167,9 +167,18 @@ func TestSchemasAcceptReleasedEvents(t *testing.T) {
 	}
 	var events []exportedEvent
 	for _, archive := range archives {
+		isInstallation := filepath.Base(archive) == installationArchive
+		if isInstallation && !slowtest.Wanted() {
+			continue
+		}
+
 		dir := t.TempDir()
 		must(t, unpack(archive, dir))
-		export := filepath.Join(dir, strings.TrimSuffix(filepath.Base(archive), ".tar.gz"), "ledger.ndjson")
+		dir = filepath.Join(dir, strings.TrimSuffix(filepath.Base(archive), ".tar.gz"))
+		export := filepath.Join(dir, "ledger.ndjson")
+		if isInstallation { // an export would double its size
+			stdoutOf(t, "audit", "export", "--store", filepath.Join(dir, "ledger"), "--out", export)
+		}
 		events = append(events, parseExport(t, []byte(read(t, export)))...)
 	}
 	wantValid(t, events)
