@@ -166,8 +166,11 @@ func TestFingerprintOnlyChangesWithVariables(t *testing.T) {
 		release       string
 		byToken       bool // as earlier versions read it
 		before, after map[string]string
+		stays         bool // the host isn't updated
 		same          bool
 	}{
+		"added, with an old record":     {release: "9.2", byToken: true, after: withEnv, stays: true},
+		"untouched on an older host":    {release: "9.2", before: withEnv, stays: true, same: true},
 		"from before the host hid them": {release: "9.2", before: withEnv, same: true},
 		"from a token that saw none":    {release: "9.3", byToken: true, before: withEnv, same: true},
 		"from a token, without any":     {release: "9.2", byToken: true, same: true},
@@ -191,7 +194,9 @@ func TestFingerprintOnlyChangesWithVariables(t *testing.T) {
 			before, err := first.ReadGuest(t.Context(), proxmoxtest.Target(op.LXC, 107))
 			r.Add(err)
 
-			r.Add(r.Sim.Upgrade("9.3"))
+			if !c.stays {
+				r.Add(r.Sim.Upgrade("9.3"))
+			}
 			r.Sim.EditGuest(107, c.after)
 			now, err := r.Host.ReadGuest(t.Context(), proxmoxtest.Target(op.LXC, 107))
 			r.Add(err)

@@ -247,7 +247,15 @@ func (cl *Cluster) readConfig(ctx context.Context, node string, g op.Guest, quer
 	if err != nil {
 		return GuestConfig{}, fmt.Errorf("GET %s: %w", path, err)
 	}
-	return c, nil
+	if !byUser || c.Raw["env"] == nil {
+		return c, nil
+	}
+
+	// Unless the host hides the variables, a fingerprint without them is from a time when the container had none.
+	if hidden, err := cl.hidesEnvFromToken(ctx, node, path); hidden || err != nil {
+		return c, err
+	}
+	return ParseGuestConfig(node, g, r)
 }
 
 // ReadStatus adds the guest's status. A paused machine counts as running, unless pauses is set.

@@ -26,7 +26,7 @@ type GuestConfig struct {
 	OwnerErrors map[string]error // why a volume that counts as the guest's may not be
 	Owners      map[string]int   // of volumes that turned out to be another guest's
 
-	showsEnv bool // it is a container's, and was read with the right to see its environment variables
+	showsEnv bool // it shows a container's environment variables, or that it has none, which an earlier reader may not have seen
 }
 
 var (

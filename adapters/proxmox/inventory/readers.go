@@ -210,6 +210,16 @@ func (cl *Cluster) getWholeConfig(ctx context.Context, node string, g op.Guest, 
 	return reply, false, err
 }
 
+// hidesEnvFromToken reports whether the token gets the configuration of a container with environment variables without them.
+func (cl *Cluster) hidesEnvFromToken(ctx context.Context, node, path string) (bool, error) {
+	var options map[string]jsontext.Value
+	err := cl.ReadNode(ctx, node, path, &options)
+	if IsPrivilegeError(err) {
+		return false, nil
+	}
+	return err == nil && options["env"] == nil, err
+}
+
 // getConfig reads a path with a guest's configuration. The answer may lack a container's environment variables.
 func (cl *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path string) (api.Reply, error) {
 	reply, err := cl.Get(ctx, cl.At(node), path)
