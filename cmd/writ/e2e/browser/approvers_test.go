@@ -59,8 +59,8 @@ func TestWhatApproversRead(t *testing.T) {
 			call, _ := h.Order.Params.ParseCall()
 			unseen[string(h.Order.Class)], unseen[string(call.Topic)] = false, false
 			n := notice.OfRequest(request.Request{
-				Nonce: h.Made.Nonce, State: h.State, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Plan: h.Made.Plan,
-				MaySign: r.MaySign, Needed: r.Needed, ExpiresAt: r.ExpiresAt,
+				Nonce: h.Made.Nonce, State: h.State, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Origin: h.Made.Origin,
+				Plan: h.Made.Plan, MaySign: r.MaySign, Needed: r.Needed, ExpiresAt: r.ExpiresAt,
 			}, h.Order)
 			text := fmt.Sprintf("%s: %s %s\n\n== Terminal\n%s\n== Notice\n%s\n%s\n\n== Page\n%s\n",
 				c.login(), c.call, c.form, s.run("requests", "show", r.Nonce), n.Title, n.Text, reader.readsRequest(r))
@@ -299,6 +299,8 @@ var whatVaries = []struct {
 	{regexp.MustCompile(`\d+ [A-Z][a-z]+( \d{4})?,? \d\d:\d\d(:\d\d)? UTC`), "TIME"},
 	{regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`), "UUID"},
 	{regexp.MustCompile(`[0-9A-F]{2}(:[0-9A-F]{2}){5}`), "MAC"},
+	{regexp.MustCompile(`\b[a-z0-9]{20}\b`), "UID"},
+	{regexp.MustCompile(`rtime \d+`), "rtime TIME"},
 	{regexp.MustCompile(`\d{8,} bytes`), "MANY bytes"},
 	{regexp.MustCompile(`\b[0-9a-f]{8,}\b…?`), "HEX"},
 	{regexp.MustCompile(`(\d+[dhms])+ left`), "SOME left"},

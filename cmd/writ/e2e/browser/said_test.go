@@ -96,6 +96,9 @@ func valuesOf(of any) []string {
 			if at, ok := member.(float64); ok && name == "ctime" {
 				member = time.Unix(int64(at), 0).UTC().Format(time.RFC3339)
 			}
+			if at, ok := member.(float64); ok && name == "rtime" {
+				member = fmt.Sprintf("%s (rtime %d)", utcText(time.UnixMilli(int64(at))), int64(at))
+			}
 			all = append(all, valuesOf(member)...)
 		}
 		return all
