@@ -167,7 +167,7 @@ func TestRecycleBinKeepsGuestsAsTheyWere(t *testing.T) {
 					Fingerprint: first.Config.Fingerprint, StartedAtBoot: first.Config.Autostart,
 					NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp, Tags: first.Config.Tags,
 				}
-				want.Drives, want.EarlierFingerprints = seen.Config.Drives, first.Config.EarlierFingerprints
+				want.Drives, want.FingerprintsWithoutEnv = seen.Config.Drives, first.Config.FingerprintsWithoutEnv
 				if !reflect.DeepEqual(seen.Config, want) || first.Config.Autostart != (options["onboot"] == "1") {
 					t.Errorf("in the bin: got %+v after %+v, want %+v", seen.Config, first.Config, want)
 				}

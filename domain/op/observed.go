@@ -118,9 +118,11 @@ type ConfigSeen struct {
 	// Fingerprint is a digest of the configuration. It leaves out what backups and snapshots change, and the marks of the
 	// recycle bin: protection, autostart and writ's line in the notes.
 	Fingerprint string
-	// EarlierFingerprints are those without the uid and rtime, and without a container's environment variables.
-	EarlierFingerprints []string
-	Autostart           bool
+	// FingerprintBeforeUID is the Fingerprint without the uid and rtime. Empty if the guest has none.
+	FingerprintBeforeUID string
+	// FingerprintsWithoutEnv are those two, as a reader gets them who can't see a container's environment variables.
+	FingerprintsWithoutEnv []string
+	Autostart              bool
 	// Drives has the sizes that the configuration states; nil if it wasn't read.
 	Drives DriveSizes
 	// Others lists the volumes in the configuration that aren't the guest's own, sorted.
@@ -157,7 +159,8 @@ type ConfigSeen struct {
 // Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid isn't a change, and neither
 // is seeing variables that were hidden. If the guest had a uid then, or its variables were read, the fingerprint covers them.
 func (c ConfigSeen) Matches(fingerprint string) bool {
-	return c.Fingerprint == fingerprint || slices.Contains(c.EarlierFingerprints, fingerprint)
+	gainedUID := c.FingerprintBeforeUID != "" && c.FingerprintBeforeUID == fingerprint
+	return c.Fingerprint == fingerprint || gainedUID || slices.Contains(c.FingerprintsWithoutEnv, fingerprint)
 }
 
 // SnapshotSeen is the observed state of a snapshot.

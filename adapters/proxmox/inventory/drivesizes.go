@@ -3,7 +3,6 @@ package inventory
 import (
 	"maps"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -70,7 +69,7 @@ func (d *driveSizes) MatchesWith(sizes map[string]int64, fingerprint string) boo
 		drive := strings.Replace(c.Option(key), "size="+c.DriveOption(key, "size"), "size="+strconv.FormatInt(size, 10), 1)
 		c.Raw[key], _ = jsontext.AppendQuote(nil, drive) // an error only reports invalid UTF-8
 	}
-	return slices.Contains(c.fingerprints(d.notes), fingerprint)
+	return c.withFingerprints(op.ConfigSeen{}, d.notes).Matches(fingerprint)
 }
 
 // DriveOption returns an option of a drive or mount point; empty if it isn't set.

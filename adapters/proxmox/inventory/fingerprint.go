@@ -11,29 +11,36 @@ import (
 	"unicode"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // ignoredOptions are the options that backups, snapshots and migrations change, and the marks of the recycle bin. The host
 // returns neither snapshots nor its special sections with a configuration.
 var ignoredOptions = []string{"digest", "lock", "parent", "snapstate", "protection", "onboot", "description"}
 
-// fingerprints returns the configuration's fingerprint, followed by those that the same guest may have on record: from before it
-// had a uid, and from a reader who couldn't see its environment variables.
-func (c *GuestConfig) fingerprints(notes GuestNotes) []string {
-	forms := []*GuestConfig{c}
-	if c.showsEnv {
-		hidden := *c
-		hidden.Raw, hidden.showsEnv = maps.Clone(c.Raw), false
-		delete(hidden.Raw, "env")
-		forms = append(forms, &hidden)
+// withFingerprints fills in the configuration's fingerprint, and the earlier ones that the same guest may have on record.
+func (c *GuestConfig) withFingerprints(seen op.ConfigSeen, notes GuestNotes) op.ConfigSeen {
+	seen.Fingerprint = c.fingerprint(notes)
+	if c.Seen.UID != "" {
+		seen.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)
+	}
+	seen.FingerprintsWithoutEnv = c.fingerprintsWithoutEnv(notes)
+	return seen
+}
+
+// fingerprintsWithoutEnv returns the fingerprints that a reader who couldn't see the environment variables may have recorded.
+func (c *GuestConfig) fingerprintsWithoutEnv(notes GuestNotes) []string {
+	if !c.showsEnv {
+		return nil
 	}
 
-	var all []string
-	for _, form := range forms {
-		all = append(all, form.fingerprint(notes))
-		if c.Seen.UID != "" {
-			all = append(all, form.BeforeUID().fingerprint(notes))
-		}
+	hidden := *c
+	hidden.Raw, hidden.showsEnv = maps.Clone(c.Raw), false
+	delete(hidden.Raw, "env")
+
+	all := []string{hidden.fingerprint(notes)}
+	if c.Seen.UID != "" {
+		all = append(all, hidden.BeforeUID().fingerprint(notes))
 	}
 	return all
 }

@@ -97,14 +97,13 @@ func parseGuestConfig(node string, g op.Guest, r api.Reply, showsEnv bool) (Gues
 		return GuestConfig{}, err
 	}
 
-	fingerprints := c.fingerprints(notes)
 	c.Seen.Config = op.ConfigSeen{
-		Fingerprint: fingerprints[0], EarlierFingerprints: fingerprints[1:],
 		Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
 		FenceLine: notes.Kept != "" && !notes.Stuck(), ProtectionOff: text["protection"] == "0",
 		ShutdownTimeout: shutdownTimeout(text["startup"]), Unprivileged: text["unprivileged"] == "1",
 		BackupSnapshot: g.Type == op.LXC && text["parent"] == "vzdump",
 	}
+	c.Seen.Config = c.withFingerprints(c.Seen.Config, notes)
 
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
