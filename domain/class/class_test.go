@@ -231,7 +231,7 @@ func rightsOf(d *class.Description) string {
 		class.OthersArchive: "for another guest's archive",
 		class.StrayArchive:  "for an archive without a known owner",
 		class.RetentionFull: "if the retention is full",
-		class.IfGrantable:   "as far as the service user can grant it", class.RemovingStorages: "with `cleanup_config`",
+		class.IfGrantable:   "if the service user can grant it", class.RemovingStorages: "with `cleanup_config`",
 		class.Starting: "with `start`", class.NewName: "with a machine's `guest_name`", class.NewHostname: "with a container's `guest_name`",
 		class.NewMemory: "with `memory`", class.NewProcessors: "with `cores` or `sockets`",
 	}

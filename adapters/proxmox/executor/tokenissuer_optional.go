@@ -11,9 +11,9 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 )
 
-// grantOptional gives the token those rights that only some ops of its class need, as far as the service user can pass them on. An
-// installation may have fewer rights or roles than setup creates. If the op needs one of those, the host names it before it changes
-// anything.
+// grantOptional grants the rights that only some ops of the class need. It skips those that the service user can't pass on, because
+// an installation may have fewer rights or roles than setup creates. If the op needs a skipped right, the host names it before it
+// changes anything.
 func (p *tokenIssuer) grantOptional(ctx context.Context) error {
 	for _, wanted := range p.attempt.Class.On(p.attempt.Target).Rights {
 		if wanted.When != class.IfGrantable {
