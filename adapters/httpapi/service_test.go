@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
@@ -74,18 +75,18 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 	pace := journal.DefaultIntervals()
 	pace.Poll, pace.PollMax, pace.HostRetry, pace.FindTries = time.Millisecond, time.Millisecond, time.Millisecond, 1
 	queue, runner := runQueue(t, store)
+	pending := func(ctx context.Context) ([]op.Nonce, error) {
+		if err := runner.WaitCaughtUp(ctx); err != nil {
+			return nil, err
+		}
+		items, err := queue.List(ctx)
+		var nonces []op.Nonce
+		for _, it := range items {
+			nonces = append(nonces, it.Nonce)
+		}
+		return nonces, err
+	}
 	made := engine.Config{
-		Pending: func(ctx context.Context) ([]op.Nonce, error) {
-			if err := runner.WaitCaughtUp(ctx); err != nil {
-				return nil, err
-			}
-			items, err := queue.List(ctx)
-			var pending []op.Nonce
-			for _, it := range items {
-				pending = append(pending, it.Nonce)
-			}
-			return pending, err
-		},
 		Identity: who, Store: store, Policies: book, Host: w.host, Executors: map[op.Class]host.Executor{op.GuestDestroy: w.host},
 		Clock: clocktest.Clock{}, Log: log, Timing: pace,
 		Random: func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
@@ -96,7 +97,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 	if _, err := book.Enforce(t.Context(), policy, op.Digest{}); err != nil {
 		t.Fatal(err)
 	}
-	e, err := engine.New(context.Background(), made)
+	e, err := engine.New(context.Background(), made, pending, enginetest.NoRequests{}, w.host, enginetest.NoStandingOrders{})
 	if err != nil {
 		t.Fatal(err)
 	}

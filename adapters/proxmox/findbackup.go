@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// FindBackup implements [host.FindBackup]. It reads the guest in each backup, the newest first, until one fits: clusters
+// FindBackup answers a [host.BackupQuery]. It reads the guest in each backup, the newest first, until one fits: clusters
 // that share a datastore have backups of different guests under one VMID.
 func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error) {
 	seen, config, err := h.ReadGuestConfig(ctx, q.Target)

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
 )
 
@@ -27,7 +26,7 @@ func TestHostThatIsStillBootingRaisesNoAlarm(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, alarms, up := newWorld(t), new(alarmCounter), time.Now().Add(down)
 			w.stop()
-			w.start(func(c *engine.Config) {
+			w.start(func(c *setup) {
 				c.Log = slog.New(slog.NewTextHandler(alarms, nil))
 				c.RollbackDetection.Foreign = func(context.Context) ([]string, error) {
 					if time.Now().Before(up) {

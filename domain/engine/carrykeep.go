@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -16,7 +17,7 @@ const newIdentityTimeout = 10 * time.Second
 // carryKeep makes a keep cover the identity that a rollback or a restore has given its guest. It must succeed before the op's next
 // event is appended: after a crash, the op then still holds its target, and recovery repeats this.
 func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error {
-	if e.cfg.ReadOwner == nil || !endsWithNewIdentity(o, next) {
+	if !endsWithNewIdentity(o, next) {
 		return nil
 	}
 
@@ -36,7 +37,7 @@ func (e *Engine) carryKeep(ctx context.Context, o *op.Op, next op.Record) error 
 	brief, cancelRead := context.WithTimeout(ctx, newIdentityTimeout)
 	defer cancelRead()
 	var identity bin.Identity // if the guest can't be read, the keep covers any guest with its VMID
-	if now, err := e.cfg.ReadOwner(brief, vmid); err == nil {
+	if now, err := host.ReadOwner(brief, e.guests, vmid); err == nil {
 		if !now.Found {
 			return nil
 		}

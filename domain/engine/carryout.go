@@ -64,10 +64,7 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		return job.FactsRead{Facts: f, Err: err}
 
 	case job.FindBackup:
-		if e.cfg.FindBackup == nil {
-			return job.BackupFound{Err: errors.New("this service has no recycle bin")}
-		}
-		found, err := e.cfg.FindBackup(ctx, c.Query)
+		found, err := e.guests.FindBackup(ctx, c.Query)
 		return job.BackupFound{Backup: found.Seen, Err: err}
 
 	case job.RecordRefusal:
@@ -170,11 +167,7 @@ func (e *Engine) readPolicy(ctx context.Context) job.PolicyRead {
 }
 
 func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.StandingRead {
-	if e.cfg.StandingOrders == nil {
-		return job.StandingRead{Err: errors.New("this service has no standing orders")}
-	}
-
-	r, err := e.cfg.StandingOrders.Record(ctx, c.Order)
+	r, err := e.standingOrders.Record(ctx, c.Order)
 	return job.StandingRead{Record: r, Err: err}
 }
 

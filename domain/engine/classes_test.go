@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
@@ -86,7 +86,7 @@ func (u undertaking) run(t *testing.T) (job.Answer, *stillHost) {
 	for _, c := range optest.Classes() {
 		executors[c] = h
 	}
-	w := newWorld(t, func(c *engine.Config) { c.Host, c.Executors = h, executors })
+	w := newWorld(t, func(c *setup) { c.Host, c.Executors = h, executors })
 	p := policy()
 	on := gate.On{VMIDs: []string{"100-199"}, Storages: []string{"tank"}}
 	var withWrit, benign []op.Class
@@ -106,9 +106,29 @@ func (u undertaking) run(t *testing.T) (job.Answer, *stillHost) {
 	}
 	if u.doc.Class.Benign() {
 		in := u.doc.Intent()
+		if in.Class.OrderedBy() != "" {
+			recordStayFor(w, in)
+		}
 		return w.runToEnd(job.Submission{Intent: in, SubmittedBy: "ci", Recycling: enginetest.RecyclingFor(in), Pinning: in.Class.ChangesPin()}), h
 	}
 	return w.runToEnd(signed(t, u.doc)), h
+}
+
+// recordStayFor brings web-3 to the stage of the recycle bin that calls for an op of the request desk.
+func recordStayFor(w *world, in op.Intent) {
+	w.t.Helper()
+	doc := order(web3())
+	now := doc.NotBefore
+	events := []bin.Event{&bin.Ordered{Order: bin.Order{
+		Class: doc.Class, Target: doc.Target, MadeAt: now, NotBefore: now, ExpiresAt: doc.ExpiresAt, SetAside: op.Nonce(in.Params.SetAside),
+	}}}
+
+	if in.Class == op.GuestKeep {
+		events = append(events, &bin.Kept{By: "alice", Cause: bin.KeptByPerson})
+	} else if in.Class != op.GuestSetAside {
+		events = append(events, &bin.Began{Since: now, Day: now, MarkedAt: now}, &bin.DayCame{})
+	}
+	recordForWeb3(w, doc.Nonce, events...)
 }
 
 func TestEveryClassRuns(t *testing.T) {
@@ -311,7 +331,7 @@ func TestUnsignedOpsHaveStreamsOfTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestStart)
 		h := newStillHost(u.seen)
-		w := newWorld(t, func(c *engine.Config) {
+		w := newWorld(t, func(c *setup) {
 			c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestStart: h}
 		})
 		p := policy()
@@ -360,7 +380,7 @@ func TestAnswersToUnsignedOpsDontMentionWrits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestStart)
 		h := slowHost{newStillHost(u.seen)}
-		w := newWorld(t, func(c *engine.Config) {
+		w := newWorld(t, func(c *setup) {
 			c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestStart: h}
 		})
 		p := policy()
@@ -394,7 +414,7 @@ func TestAnswerNamesWhatHostLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestDestroy)
 		h := unequippedHost{newStillHost(u.seen)}
-		w := newWorld(t, func(c *engine.Config) {
+		w := newWorld(t, func(c *setup) {
 			c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestDestroy: h}
 		})
 		got := w.runToEnd(signed(t, u.doc))

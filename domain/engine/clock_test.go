@@ -11,7 +11,6 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
@@ -51,7 +50,7 @@ func TestOpEndsIfClockIsSetBack(t *testing.T) {
 		t.Run(typeOf(n), func(t *testing.T) {
 			// Not in a synctest bubble, where time has no monotonic reading.
 			c := new(steppedClock)
-			w := newWorld(t, func(cfg *engine.Config) { cfg.Clock = c })
+			w := newWorld(t, func(cfg *setup) { cfg.Clock = c })
 			w.store.After = func(call storetest.AppendCall, _ appended, _ error) {
 				if call.Events[0].Type == typeOf(n) {
 					c.set(-time.Minute)
@@ -69,7 +68,7 @@ func TestOpEndsIfClockIsSetBack(t *testing.T) {
 // The monotonic clock stops while the machine sleeps.
 func TestLookIsStaleAfterSleep(t *testing.T) {
 	c := new(steppedClock)
-	w := newWorld(t, func(cfg *engine.Config) { cfg.Clock = c })
+	w := newWorld(t, func(cfg *setup) { cfg.Clock = c })
 	w.store.After = func(call storetest.AppendCall, _ appended, _ error) {
 		if call.Events[0].Type == op.TypeLaunching {
 			c.set(20 * time.Minute)
@@ -84,7 +83,7 @@ func TestLookIsStaleAfterSleep(t *testing.T) {
 func TestClockStepKeepsRefusalsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(roundClock)
-		w := newWorld(t, func(cfg *engine.Config) { cfg.Clock = c })
+		w := newWorld(t, func(cfg *setup) { cfg.Clock = c })
 		var envelope []byte
 		knock := func() {
 			envelope = append(envelope, 'x') // an identical repeat would only be counted
@@ -135,7 +134,7 @@ func (c *heldUpClock) Now() time.Time {
 func TestDelayedClockReadRaisesNoAlarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(heldUpClock)
-		w := newWorld(t, func(cfg *engine.Config) { cfg.Clock = c })
+		w := newWorld(t, func(cfg *setup) { cfg.Clock = c })
 		other := web3()
 		other.VMID, other.SMBIOSUUID = 106, "6d7f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"
 		w.host.Put(other)

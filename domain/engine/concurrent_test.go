@@ -74,7 +74,7 @@ func TestOneOpAtATimePerTarget(t *testing.T) {
 
 func TestParallelLimitsRunningOps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, func(c *engine.Config) { c.Parallel = 4 })
+		w := newWorld(t, func(c *setup) { c.Parallel = 4 })
 		docs := manyOrders(t, w, 12)
 		var mu sync.Mutex
 		var now, most int
@@ -102,7 +102,7 @@ func TestParallelLimitsRunningOps(t *testing.T) {
 
 func TestFullQueueRejectsSubmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, func(c *engine.Config) { c.Queue = 2 })
+		w := newWorld(t, func(c *setup) { c.Queue = 2 })
 		hold := w.host.HoldLaunches()
 		docs := manyOrders(t, w, 3)
 		for _, d := range docs[:2] {

@@ -21,12 +21,6 @@ type Policies interface {
 	Current(ctx context.Context) (*gate.Policy, error)
 }
 
-// StandingOrders reads standing orders. *standing.Book implements it.
-type StandingOrders interface {
-	// Record returns a standing order with the freeze of all of them. It is no error if there is none.
-	Record(ctx context.Context, order op.Nonce) (gate.StandingRecord, error)
-}
-
 // Config configures an Engine. Store, Policies, Host, Clock, Random, Log and Identity are required.
 type Config struct {
 	Identity  journal.Identity
@@ -34,22 +28,8 @@ type Config struct {
 	Policies  Policies
 	Host      host.Host
 	Executors map[op.Class]host.Executor
-	// StandingOrders is only needed for ops under standing orders.
-	StandingOrders StandingOrders
-	// Waits reports whether an op has a request in which it waits for its day. Nil: there are no requests.
-	Waits func(ctx context.Context, n op.Nonce) (bool, error)
-	// DelayedPlan returns the plan of an op's request, and whether that was made for a later time. If it is nil, the approvers of
-	// a wait count as having seen no plan.
-	DelayedPlan func(ctx context.Context, n op.Nonce) (op.Plan, bool, error)
-	// ReadOwner reads the guest with a VMID, to which a volume belongs. It is required with Waits.
-	ReadOwner func(ctx context.Context, vmid int) (op.Observed, error)
-	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that
-	// wait for their day need it.
-	Started func(ctx context.Context, target op.Target, since host.Since) (string, error)
 	// OpLaunched is called once an op's request may have reached the host. Its error is only logged. Optional.
 	OpLaunched func(ctx context.Context, n op.Nonce, in op.Intent) error
-	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
-	FindBackup host.FindBackup
 	// IsNodeRemoved reports from memory whether the cluster has lost a member. It only words advice. Optional.
 	IsNodeRemoved func(node string) bool
 
@@ -59,9 +39,6 @@ type Config struct {
 	Tracer Tracer // may be nil
 
 	Timing journal.Intervals // zero: journal.DefaultIntervals
-	// Pending lists all ops that are in flight on record, and those that failed behind a fence that still
-	// stands. It may list more. Nil: nothing is recovered.
-	Pending func(context.Context) ([]op.Nonce, error)
 
 	RecoverEvery  time.Duration // between two scans of recovery; 0 means 5 s
 	Queue         int           // maximum number of claimed ops that haven't ended; 0 means 1024

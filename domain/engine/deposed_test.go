@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -62,7 +61,7 @@ func (c *cluster) ReadAll(ctx context.Context, after eventstore.Cursor, f events
 	return c.node().ReadAll(ctx, after, f)
 }
 
-func (c *cluster) asStore(cfg *engine.Config) { cfg.Store = c }
+func (c *cluster) asStore(cfg *setup) { cfg.Store = c }
 
 // leaderOnCluster returns a leader, and its database. The host has a token for each op that was announced, and one for each stranger.
 func leaderOnCluster(t *testing.T, strangers *atomic.Int32) (*world, *cluster) {
@@ -85,7 +84,7 @@ func leaderOnCluster(t *testing.T, strangers *atomic.Int32) (*world, *cluster) {
 		}
 		return tokens, nil
 	}
-	w.start(sharing(w), database.asStore, func(c *engine.Config) { c.RollbackDetection.Foreign = foreign })
+	w.start(sharing(w), database.asStore, func(c *setup) { c.RollbackDetection.Foreign = foreign })
 	pass(2 * lease)
 	return w, database
 }
@@ -208,7 +207,7 @@ func TestInstanceThatMissedAnAcceptedRollbackAdvisesNoSecondOne(t *testing.T) {
 	}
 }
 
-func asSharedLedger(c *engine.Config) { c.Lease, c.RollbackDetection.Shared = lease, true }
+func asSharedLedger(c *setup) { c.Lease, c.RollbackDetection.Shared = lease, true }
 
 // newStandby returns a leader, and a standby that has no mark yet.
 func newStandby(t *testing.T, opts ...option) (a, b *world) {
@@ -256,7 +255,7 @@ func TestStandbysFirstMarkHasLeadersTime(t *testing.T) {
 func TestOldReadDoesNotHaltNewStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database, mark := new(cluster), new(fakeWitness)
-		a, b := newStandby(t, witnessedBy(mark), func(c *engine.Config) {
+		a, b := newStandby(t, witnessedBy(mark), func(c *setup) {
 			database.Store = c.Store
 			database.depose()
 			c.Store = database

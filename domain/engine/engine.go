@@ -18,7 +18,12 @@ import (
 
 // An Engine runs ops until it is stopped. Its methods may be called concurrently.
 type Engine struct {
-	cfg        Config
+	cfg            Config
+	pending        Pending
+	requests       Requests
+	guests         Guests
+	standingOrders StandingOrders
+
 	targets    *targetlock.Table
 	turns      *turns.Queue
 	suspension *leader.Suspension
@@ -49,13 +54,16 @@ type Engine struct {
 // New starts an engine. Stop must be called.
 //
 //nolint:contextcheck // its parts live as long as the engine, not as long as ctx
-func New(ctx context.Context, cfg Config) (*Engine, error) {
+func New(ctx context.Context, cfg Config, pending Pending, requests Requests, guests Guests, standingOrders StandingOrders) (*Engine, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
 		return nil, err
 	}
 
-	e := &Engine{targets: targetlock.NewTable(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
+	e := &Engine{
+		pending: pending, requests: requests, guests: guests, standingOrders: standingOrders,
+		targets: targetlock.NewTable(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob),
+	}
 	e.turns = turns.NewQueue(cfg.Clock.Now)
 	e.keeping = make(map[int]int)
 	e.owners = make(map[string]int)
@@ -124,9 +132,6 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 // If ctx ends before the outcome of the claim is known, the answer is Unavailable, but the op may run.
 func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {
 	l := newLiveJob(job.New(e.cfg.Identity, e.cfg.Timing, e.cfg.Random, sub))
-	l.job.Resumable = e.cfg.Pending != nil
-	l.job.MayWait = e.cfg.Waits != nil
-	l.job.ReadsLateNoes = true
 	l.job.TakesTurns = e.cfg.MakesTokens
 
 	begun := e.beginJob()

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -247,7 +246,7 @@ func TestSuccessAtAnotherRevisionIsNotOurs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, func(c *engine.Config) { c.Store = &mistakenStore{Store: c.Store, typ: tt.typ, mistakes: 1} })
+				w := newWorld(t, func(c *setup) { c.Store = &mistakenStore{Store: c.Store, typ: tt.typ, mistakes: 1} })
 				guardLaunch(w)
 				d := order(web3())
 				w.wantOutcome(w.runToEnd(signed(t, d)), tt.outcome)
@@ -341,7 +340,7 @@ func TestEachAppendHasItsOwnTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 10 * time.Second
 		var store *hangingStore
-		w := newWorld(t, func(c *engine.Config) {
+		w := newWorld(t, func(c *setup) {
 			store = &hangingStore{Store: c.Store, hung: make(map[eventstore.StreamID]bool)}
 			c.Store, c.AppendTimeout = store, limit
 		})
@@ -400,7 +399,7 @@ func TestAppendToTruncatedStreamEndsJob(t *testing.T) {
 	for _, at := range []string{op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded} {
 		t.Run(at, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, func(c *engine.Config) { c.Store = truncatedStore{c.Store, at, new(atomic.Bool)} })
+				w := newWorld(t, func(c *setup) { c.Store = truncatedStore{c.Store, at, new(atomic.Bool)} })
 				ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 				defer cancel()
 				d := order(web3())

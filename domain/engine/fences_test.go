@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -145,7 +144,7 @@ func TestLostReplyToLiftIsCheckedLater(t *testing.T) {
 }
 
 func TestProtectionIsLeftToPeople(t *testing.T) {
-	noLift := func(c *engine.Config) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 0 }
+	noLift := func(c *setup) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 0 }
 	edit := func(f func(*op.Observed)) func(*world) {
 		return func(w *world) {
 			w.host.Do(func(h *hosttest.Host) { g := h.Guests[105]; f(&g); h.Guests[105] = g })
@@ -161,15 +160,15 @@ func TestProtectionIsLeftToPeople(t *testing.T) {
 			noLift, nil, time.Minute, "this service lifts no protection, as it is configured. To remove it: qm set 105 --delete protection",
 		},
 		"the configuration was changed": {
-			func(*engine.Config) {}, edit(func(g *op.Observed) { g.Digest = "changed" }), hold + time.Minute, "protected by others",
+			func(*setup) {}, edit(func(g *op.Observed) { g.Digest = "changed" }), hold + time.Minute, "protected by others",
 		},
-		"others had protected it before": {func(*engine.Config) {}, nil, hold + time.Minute, "protected by others"},
+		"others had protected it before": {func(*setup) {}, nil, hold + time.Minute, "protected by others"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				opt := tt.opt
 				if strings.HasPrefix(name, "others") {
-					opt = func(c *engine.Config) {
+					opt = func(c *setup) {
 						h := c.Host.(*hosttest.Host)
 						h.Do(func(h *hosttest.Host) { g := h.Guests[105]; g.Protection = true; h.Guests[105] = g })
 					}
@@ -350,7 +349,7 @@ func TestVoidLeavesProtectionToPeople(t *testing.T) {
 
 func TestSuccessorLiftsFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lease := func(c *engine.Config) { c.Lease = time.Minute }
+		lease := func(c *setup) { c.Lease = time.Minute }
 		w, d := lostLaunch(t, lease)
 		pass(2 * time.Minute)
 		b := newWorldOver(w, "node-b", recovering(w), lease)
@@ -536,7 +535,7 @@ func TestNewLeaderWaitsBeforeLiftingFence(t *testing.T) {
 
 func TestInstanceLeadingAgainWaitsBeforeLiftingFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		short := func(c *engine.Config) { c.Lease = lease }
+		short := func(c *setup) { c.Lease = lease }
 		a, d := lostLaunch(t, short)
 		pass(time.Minute)
 		b := newWorldOver(a, "node-b", recovering(a), short)

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
@@ -24,7 +23,7 @@ func afterResignation(t *testing.T) *world {
 }
 
 // slowTakeover delays the term by a second, as a busy machine would.
-func slowTakeover(c *engine.Config) {
+func slowTakeover(c *setup) {
 	c.OnLead = func(ctx context.Context) error { return systemClock{}.Wait(ctx, time.Second) }
 }
 
@@ -65,7 +64,7 @@ func TestAwaitLeadershipFailsAtOnceIfTakeoverMustWait(t *testing.T) {
 			w.start(sharing(w))
 		},
 		"the policy can't be put in force": func(w *world) {
-			w.start(sharing(w), func(c *engine.Config) { c.OnLead = func(context.Context) error { return broken } })
+			w.start(sharing(w), func(c *setup) { c.OnLead = func(context.Context) error { return broken } })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

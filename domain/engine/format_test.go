@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -25,7 +24,7 @@ const raiseSteps = 4
 // upgrade starts an instance that raises the format on a shared ledger. It calls onLead when a term is about to begin.
 func (w *world) upgrade(store *storetest.Faulty, onLead func()) {
 	w.store = store
-	w.start(sharing(w), func(c *engine.Config) {
+	w.start(sharing(w), func(c *setup) {
 		c.RaiseFormat = func(ctx context.Context) error {
 			if err := feature.RecordFormat(ctx, store, w.who, systemClock{}); err != nil {
 				return err

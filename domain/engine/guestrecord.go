@@ -102,16 +102,16 @@ func (e *Engine) waitsForItsDay(ctx context.Context, doc signedop.Document) (boo
 		return true, nil
 	}
 	// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
-	return e.cfg.Waits(ctx, doc.Nonce)
+	return e.requests.Waits(ctx, doc.Nonce)
 }
 
 // readDelayedPlan adds whether the op's request was made for a later time, and what its plan showed as unread.
 func (e *Engine) readDelayedPlan(ctx context.Context, doc signedop.Document, r *job.GuestRecordRead) error {
-	if e.cfg.DelayedPlan == nil || doc.StandingOrder != "" {
+	if doc.StandingOrder != "" {
 		return nil
 	}
 
-	plan, delayed, err := e.cfg.DelayedPlan(ctx, doc.Nonce)
+	plan, delayed, err := e.requests.DelayedPlan(ctx, doc.Nonce)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (e *Engine) readVolumeAndOwner(ctx context.Context, c job.ReadGuestRecord, 
 	s.volume = &volume
 
 	if s.waits || s.owner.Events > 0 || volume.Events > 0 {
-		r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner)
+		r.Owner, err = host.ReadOwner(ctx, e.guests, c.Owner)
 	}
 	return err
 }
@@ -237,18 +237,15 @@ func (e *Engine) findStartTask(ctx context.Context, g bin.Guest, owner op.Observ
 	if at.Guest == nil && owner.Found {
 		at.Guest = &op.Guest{Type: owner.Type, VMID: owner.VMID}
 	}
-	switch {
-	case at.Guest == nil:
+	if at.Guest == nil {
 		return "", nil
-	case e.cfg.Started == nil:
-		return "", errors.New("this service has no recycle bin")
 	}
 
 	since := cmp.Or(g.Check.OffAt, g.Order.MadeAt)
 	if g.Began != nil {
 		since = g.Check.SearchFrom(g.Began.Since, e.MaxClockSkew())
 	}
-	return e.cfg.Started(ctx, at, g.StartsSince(since, e.MaxClockSkew()))
+	return e.guests.Started(ctx, at, g.StartsSince(since, e.MaxClockSkew()))
 }
 
 // checkReleased returns why an op that has waited must not run now.

@@ -24,7 +24,7 @@ type recordFault struct {
 	class  op.Class
 	waits  bool
 	waitOf op.Nonce // the request for which the guest's wait has begun, if any
-	part   string   // a stream, or a function of the engine's Config
+	part   string   // a stream, or a method of one of the engine's parts
 }
 
 func (f recordFault) read(part string) error {
@@ -34,16 +34,29 @@ func (f recordFault) read(part string) error {
 	return nil
 }
 
+func (f recordFault) Waits(context.Context, op.Nonce) (bool, error) { return f.waits, f.read("Waits") }
+
+func (f recordFault) DelayedPlan(context.Context, op.Nonce) (op.Plan, bool, error) {
+	return op.Plan{}, false, f.read("DelayedPlan")
+}
+
+type faultyOwner struct {
+	engine.Guests
+
+	fault recordFault
+}
+
+func (o faultyOwner) ReadGuest(context.Context, op.Target) (op.Observed, error) {
+	return web3(), o.fault.read("ReadGuest")
+}
+
 func (f recordFault) world(t *testing.T, h *stillHost) *world {
 	t.Helper()
-	w := newWorld(t, func(c *engine.Config) {
+	w := newWorld(t, func(c *setup) {
 		c.Host = h
 		c.Executors = map[op.Class]host.Executor{f.class: h}
-		c.Waits = func(context.Context, op.Nonce) (bool, error) { return f.waits, f.read("Waits") }
-		c.ReadOwner = func(context.Context, int) (op.Observed, error) { return web3(), f.read("ReadOwner") }
-		c.DelayedPlan = func(context.Context, op.Nonce) (op.Plan, bool, error) {
-			return op.Plan{}, false, f.read("DelayedPlan")
-		}
+		c.Requests = f
+		c.Guests = faultyOwner{c.Guests, f}
 	})
 
 	p := policy()
@@ -69,11 +82,18 @@ func beginWait(w *world, request op.Nonce) {
 	w.t.Helper()
 	doc := order(web3())
 	now := doc.NotBefore
-	g := bin.Guest{Stream: bin.StreamOf(doc.Target)}
-	for _, e := range []bin.Event{
+	recordForWeb3(w, request,
 		&bin.Ordered{Order: bin.Order{Class: doc.Class, Target: doc.Target, MadeAt: now, NotBefore: now, ExpiresAt: doc.ExpiresAt}},
 		&bin.Began{Since: now, Day: now.Add(time.Minute)},
-	} {
+	)
+}
+
+// recordForWeb3 writes the first events of web-3's stream.
+func recordForWeb3(w *world, request op.Nonce, events ...bin.Event) {
+	w.t.Helper()
+	now := order(web3()).NotBefore
+	g := bin.Guest{Stream: bin.GuestStream(web3().VMID)}
+	for _, e := range events {
 		*e.Head() = bin.Header{Request: request, Agent: "lab", Instance: "node-a", Epoch: 1, At: now}
 		next, err := bin.Append(w.t.Context(), w.memory, systemClock{}, g, e)
 		if err != nil {
@@ -93,7 +113,7 @@ func TestUnreadableGuestRecordPreventsLaunch(t *testing.T) {
 		"other wait's op": {class: op.GuestDestroy, waitOf: other, part: other.Stream()},
 		"listed disks":    {class: op.GuestDestroy, waits: true, waitOf: own, part: bin.DisksPrefix + "105"},
 		"target volume":   {class: op.VolumeDelete, part: bin.StreamOf(undertakingOf(op.VolumeDelete).doc.Target)},
-		"volume's owner":  {class: op.VolumeDelete, waits: true, part: "ReadOwner"},
+		"volume's owner":  {class: op.VolumeDelete, waits: true, part: "ReadGuest"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

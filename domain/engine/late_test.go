@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
@@ -146,7 +145,7 @@ func TestLateTaskRaisesOneAlarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
-		w.start(func(c *engine.Config) { c.Pending = inFlight(w) })
+		w.start(func(c *setup) { c.Pending = inFlight(w) })
 		g := web3()
 		g.NodeTime = time.Now().Unix()
 		w.host.Put(g)
@@ -190,7 +189,7 @@ func TestLateTaskIsNotHiddenByRecoverysClock(t *testing.T) {
 
 		behind := new(roundClock)
 		behind.set(-75 * time.Second) // it begins 80 s after the look
-		w.start(recovering(w), func(c *engine.Config) { c.Clock = behind })
+		w.start(recovering(w), func(c *setup) { c.Clock = behind })
 		<-w.engine.Ready()
 		w.wantOutcome(w.engine.Wait(t.Context(), d.Nonce), job.Indeterminate)
 

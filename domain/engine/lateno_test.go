@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -112,7 +111,7 @@ func TestKeylessOpRecordsNoLateNo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestStart)
 		h := newStillHost(u.seen)
-		w := newWorld(t, func(c *engine.Config) {
+		w := newWorld(t, func(c *setup) {
 			c.Host = h
 			c.Executors = map[op.Class]host.Executor{op.GuestStart: h}
 		})
@@ -168,7 +167,7 @@ func TestSuccessorCarriesOutALateNo(t *testing.T) {
 		reject()
 		w.stop()
 
-		newWorldOver(w, "node-b", func(c *engine.Config) {
+		newWorldOver(w, "node-b", func(c *setup) {
 			c.Pending = func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }
 		})
 		pass(time.Minute)

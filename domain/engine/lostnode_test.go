@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
@@ -19,7 +18,7 @@ func TestOpBehindOpOnLostNodeNamesTheNode(t *testing.T) {
 		var removed atomic.Bool
 		w := newWorld(t)
 		w.stop()
-		w.start(recovering(w), func(c *engine.Config) {
+		w.start(recovering(w), func(c *setup) {
 			c.IsNodeRemoved = func(node string) bool { return node == "pve1" && removed.Load() }
 		})
 		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {

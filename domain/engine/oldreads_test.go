@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -50,7 +49,7 @@ func TestEnginePausesWhileReadsLackAnOp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := order(web3())
 				ledger := &hiddenOp{t: t, nonce: d.Nonce}
-				w := newWorld(t, func(c *engine.Config) { ledger.Store, c.Store = c.Store, ledger })
+				w := newWorld(t, func(c *setup) { ledger.Store, c.Store = c.Store, ledger })
 				w.wantOutcome(w.engine.Void(t.Context(), d.Nonce, op.No{By: "alice"}), job.Voided)
 
 				ledger.until = time.Now().Add(4 * time.Second)

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -34,14 +33,14 @@ func TestOpCanBeResolvedWhileHostIsDown(t *testing.T) {
 	away := 1 << 30
 	tests := map[string]struct {
 		die  string // the append that the first process does not survive
-		meet func(w *world, c *engine.Config)
+		meet func(w *world, c *setup)
 	}{
-		"launching":              {"", func(w *world, _ *engine.Config) { w.host.Failures["FindTasks"] = away }},
-		"launching, to fence":    {"", func(w *world, _ *engine.Config) { w.host.Failures["Fence"] = away }},
-		"launching, to probe":    {"", func(w *world, _ *engine.Config) { w.host.Failures["Probe"] = away }},
-		"task-running":           {op.TypeSucceeded, func(w *world, _ *engine.Config) { w.host.Failures["Task"] = away }},
-		"task-running, to probe": {op.TypeSucceeded, func(w *world, _ *engine.Config) { w.host.Failures["Probe"] = away }},
-		"launching, no executor": {"", func(_ *world, c *engine.Config) { c.Executors = nil }},
+		"launching":              {"", func(w *world, _ *setup) { w.host.Failures["FindTasks"] = away }},
+		"launching, to fence":    {"", func(w *world, _ *setup) { w.host.Failures["Fence"] = away }},
+		"launching, to probe":    {"", func(w *world, _ *setup) { w.host.Failures["Probe"] = away }},
+		"task-running":           {op.TypeSucceeded, func(w *world, _ *setup) { w.host.Failures["Task"] = away }},
+		"task-running, to probe": {op.TypeSucceeded, func(w *world, _ *setup) { w.host.Failures["Probe"] = away }},
+		"launching, no executor": {"", func(_ *world, c *setup) { c.Executors = nil }},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -51,7 +50,7 @@ func TestOpCanBeResolvedWhileHostIsDown(t *testing.T) {
 					w.host.Launcher = timeout
 				}
 				d := dieAt(w, tt.die)
-				w.start(recovering(w), func(c *engine.Config) { tt.meet(w, c) })
+				w.start(recovering(w), func(c *setup) { tt.meet(w, c) })
 				<-w.engine.Ready()
 				pass(time.Minute)
 				if left := w.engine.Unresolved(); len(left) != 1 || left[0].Nonce != d.Nonce {
@@ -118,7 +117,7 @@ func TestResolveDuringFirstScan(t *testing.T) {
 			}
 			return noQuorum(h, l)
 		}
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.Pending = func(ctx context.Context) ([]op.Nonce, error) {
 				<-open
 				return inFlight(w)(ctx)
@@ -169,7 +168,7 @@ func TestRecoveryWithStaleListLeavesLiveOpAlone(t *testing.T) {
 						return h.CarryOut(l, "OK"), nil
 					}
 				}
-				w.start(func(c *engine.Config) {
+				w.start(func(c *setup) {
 					c.Pending = func(context.Context) ([]op.Nonce, error) {
 						if stale.Load() {
 							return []op.Nonce{d.Nonce}, nil
@@ -272,7 +271,7 @@ func TestStopDoesNotWaitForResolve(t *testing.T) {
 		w := newWorld(t)
 		d := leftLaunching(w)
 		raw := settling(w, d.Nonce, as("failed", op.EffectNone), person("alice"))
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.Executors = map[op.Class]host.Executor{op.GuestDestroy: hangingFence{w.host}}
 		})
 		go w.engine.Resolve(context.Background(), raw, "test")

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/host"
@@ -61,7 +60,7 @@ func TestStaleLookIsRepeatedBeforeDelegateSends(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				resume := make(chan struct{})
-				w := newWorld(t, func(c *engine.Config) {
+				w := newWorld(t, func(c *setup) {
 					c.Executors[op.GuestDestroy] = slowDelegate{c.Executors[op.GuestDestroy], resume}
 				})
 				d := order(web3(), func(d *signedop.Document) { d.ExpiresAt = d.NotBefore.Add(100 * time.Second) })

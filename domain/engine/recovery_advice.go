@@ -80,7 +80,7 @@ func (e *Engine) settlingTerm() (*leader.Term, job.Cause) {
 		return nil, job.CauseOldCopy
 	case t == nil:
 		return nil, job.CauseStandby
-	case noHost && e.cfg.Pending != nil:
+	case noHost:
 		return t, job.CauseNoHost // the host may be gone for good
 	}
 	return nil, job.CauseUnchecked // the first scan is about to take up the ops
@@ -150,7 +150,7 @@ func (e *Engine) watchHost(l *liveJob, cmd job.Command, now time.Time) {
 	if _, pauses := cmd.(job.Pause); !l.job.Unanswered() {
 		l.heardAt = now
 		l.silent = false
-	} else if pauses && l.job.Resumable && now.Sub(l.heardAt) >= silentAfter {
+	} else if pauses && now.Sub(l.heardAt) >= silentAfter {
 		l.silent = true
 	}
 

@@ -124,7 +124,7 @@ func (r *recovery) parkedAnswer(n op.Nonce) job.Answer {
 
 	// Unless recovery continues, Wait would watch a running op for ever.
 	p := r.parked[n]
-	if !p.isUnresolved() && r.cfg.Pending != nil && r.engine.stopping.Err() == nil {
+	if !p.isUnresolved() && r.engine.stopping.Err() == nil {
 		return job.Answer{}
 	}
 	return p.answer

@@ -149,7 +149,7 @@ func (r *recovery) settlementOf(ctx context.Context, doc signedop.Resolution) (*
 // No scan has read the fences yet. Those on the op's target must be left to people. Otherwise, once the host returns, their
 // release would remove the protection that stops the settled op's call.
 func (r *recovery) prepareWithoutHost(ctx context.Context, t *leader.Term, settled *op.Op) error {
-	pending, err := r.cfg.Pending(ctx)
+	pending, err := r.engine.pending(ctx)
 	if err != nil {
 		return fmt.Errorf("the fences can't be listed: %w", err)
 	}

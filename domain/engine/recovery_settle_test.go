@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
@@ -81,7 +80,7 @@ func TestOldCopyThatShowsDuringTheLookSettlesNothing(t *testing.T) {
 
 		var isBack atomic.Bool
 		w.host.HoldSearches = make(chan struct{})
-		w.start(recovering(w), func(c *engine.Config) {
+		w.start(recovering(w), func(c *setup) {
 			c.RollbackDetection.Foreign = func(context.Context) ([]string, error) {
 				if isBack.Load() {
 					return []string{"w-of-a-newer-copy-1"}, nil
@@ -110,7 +109,7 @@ func TestUnexplainedTokenCountsAsAnOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newWorld(t)
 		a.stop()
-		a.start(sharing(a), func(c *engine.Config) { c.Timing.AppendRetry, c.Timing.AppendRetryMax = time.Hour, time.Hour })
+		a.start(sharing(a), func(c *setup) { c.Timing.AppendRetry, c.Timing.AppendRetryMax = time.Hour, time.Hour })
 		pass(2 * lease)
 		b := newWorldOver(a, "node-b", sharing(a))
 		pass(time.Second)

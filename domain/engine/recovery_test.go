@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -56,7 +55,7 @@ func inFlight(w *world) func(context.Context) ([]op.Nonce, error) {
 	}
 }
 
-func recovering(w *world) option { return func(c *engine.Config) { c.Pending = inFlight(w) } }
+func recovering(w *world) option { return func(c *setup) { c.Pending = inFlight(w) } }
 
 // dieAt submits an order and lets the process die before an append.
 func dieAt(w *world, typ string) signedop.Document {
@@ -353,7 +352,7 @@ func TestNothingIsLaunchedBeforeFirstScan(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		listed := make(chan struct{})
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.Pending = func(ctx context.Context) ([]op.Nonce, error) {
 				select {
 				case <-listed:
@@ -496,7 +495,7 @@ func TestRecoveryReadsFewOpsAtATime(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		store := &countingStore{}
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			store.Store, c.Store = c.Store, store
 			c.Pending = func(context.Context) ([]op.Nonce, error) {
 				var all []op.Nonce
@@ -548,7 +547,7 @@ func TestRecoveryLimitsQuestionsToHost(t *testing.T) {
 		w := newWorld(t)
 		docs := manyLeftLaunching(w, 100)
 		hosts, store := &countingHost{Executor: w.host}, &countingStore{}
-		w.start(recovering(w), func(c *engine.Config) {
+		w.start(recovering(w), func(c *setup) {
 			store.Store, c.Store = c.Store, store
 			c.Executors = map[op.Class]host.Executor{op.GuestDestroy: hosts}
 			c.Parallel = 16
@@ -588,7 +587,7 @@ func TestRecoveryIsNotDelayedByDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		docs := manyLeftLaunching(w, 64)
-		w.start(recovering(w), func(c *engine.Config) {
+		w.start(recovering(w), func(c *setup) {
 			half := halfDeadHost{w.host, func(l *op.Launching) bool { return l.Target.Guest.VMID < 160 }}
 			c.Executors = map[op.Class]host.Executor{op.GuestDestroy: half}
 		})
@@ -614,7 +613,7 @@ func TestRecoveryReadsAllOpsBeforeAskingHost(t *testing.T) {
 			}
 			return host.TaskSearch{Complete: true}
 		}
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			store.Store, c.Store = c.Store, store
 			c.Pending = func(context.Context) ([]op.Nonce, error) {
 				all := []op.Nonce{d.Nonce}
@@ -650,7 +649,7 @@ func TestUnreadableOpsDelayLaunchesButNotRecovery(t *testing.T) {
 				}
 				all = slices.Insert(all, 50, d.Nonce)
 				w.host.Failures["FindTasks"] = 10 // more than one try asks
-				w.start(func(c *engine.Config) {
+				w.start(func(c *setup) {
 					store.Store = c.Store
 					c.Store = store
 					c.Pending = func(context.Context) ([]op.Nonce, error) { return all, nil }

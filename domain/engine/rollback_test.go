@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -54,7 +53,7 @@ func (f *fakeWitness) now() leader.Mark {
 }
 
 func witnessedBy(f *fakeWitness) option {
-	return func(c *engine.Config) { c.RollbackDetection.HighWater = f }
+	return func(c *setup) { c.RollbackDetection.HighWater = f }
 }
 
 // newLedger returns a service with an empty ledger and its high-water mark.
@@ -356,7 +355,7 @@ func TestChecksSuspendLaunching(t *testing.T) {
 				w := newWorld(t)
 				w.stop()
 				fail := errors.New("it is wrong")
-				w.start(func(c *engine.Config) { c.RollbackDetection = tt.guard(&fail) })
+				w.start(func(c *setup) { c.RollbackDetection = tt.guard(&fail) })
 				pass(time.Second)
 				d := order(web3())
 				got := w.runToEnd(signed(t, d))
@@ -383,7 +382,7 @@ func TestRunningOpEndsWhileDiskIsFull(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		var full atomic.Bool
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.RollbackDetection.CheckSpace = func() error {
 				if full.Load() {
 					return errors.New("12 MiB are free, 64 MiB are kept for endings")
@@ -405,7 +404,7 @@ func TestClockSetBackSuspendsLaunching(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		clock := new(roundClock)
-		w.start(func(c *engine.Config) { c.Clock = clock })
+		w.start(func(c *setup) { c.Clock = clock })
 		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
 		clock.set(-time.Hour)
 		pass(5 * time.Second)
@@ -435,7 +434,7 @@ func TestRestartComparesClockWithEnginesEvents(t *testing.T) {
 		}
 		clock := new(roundClock)
 		clock.set(-time.Hour)
-		w.start(witnessedBy(f), func(c *engine.Config) { c.Clock = clock })
+		w.start(witnessedBy(f), func(c *setup) { c.Clock = clock })
 		if got := w.runToEnd(signed(t, another("rival"))); !strings.Contains(got.Detail, "check the clock") {
 			t.Errorf("an hour behind: got %s (%s)", got.Outcome, got.Detail)
 		}
@@ -452,7 +451,7 @@ func TestNothingIsLaunchedBeforeHostWasAsked(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		asked := make(chan struct{})
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.RollbackDetection.Foreign = func(ctx context.Context) ([]string, error) {
 				select {
 				case <-asked:
@@ -478,7 +477,7 @@ func TestStopBeforeHostWasAskedRaisesNoAlarm(t *testing.T) {
 		w.stop()
 		w.forgetLog()
 		before := f.now()
-		w.start(witnessedBy(f), func(c *engine.Config) {
+		w.start(witnessedBy(f), func(c *setup) {
 			c.RollbackDetection.Foreign = func(ctx context.Context) ([]string, error) {
 				<-ctx.Done()
 				return nil, ctx.Err()
@@ -502,7 +501,7 @@ func TestMarkIsNotReplacedWithoutComparison(t *testing.T) {
 		d, old := w.runAndRestore(t)
 		newest := f.now()
 		flaky := &seenFails{fakeWitness: f, err: errors.New("stale file handle")}
-		w.over(t, old, func(c *engine.Config) { c.RollbackDetection.HighWater = flaky })
+		w.over(t, old, func(c *setup) { c.RollbackDetection.HighWater = flaky })
 		w.engine.Void(context.Background(), nonce("some other"), op.No{By: "alice", Reason: "changed my mind"})
 		pass(time.Minute)
 		synctest.Wait() // the service waits for its next try
@@ -547,7 +546,7 @@ func TestRecoveryWaitsUntilHostWasAsked(t *testing.T) {
 				return nil, errors.New("no route to host")
 			}
 		}
-		w.over(t, copyOf(t, w.memory, keep), recovering(w), func(c *engine.Config) {
+		w.over(t, copyOf(t, w.memory, keep), recovering(w), func(c *setup) {
 			c.RollbackDetection = leader.Detection{HighWater: f, Foreign: foreign}
 		})
 		pass(time.Minute)

@@ -191,7 +191,7 @@ func TestAttemptEnds(t *testing.T) {
 			want{job.Indeterminate, "", "", "OpStarted OpLaunching OpTaskRunning", "no longer knows", 0},
 		},
 		"questions fail for a while": {
-			func(w *world) { w.host.Failures["Task"], w.host.Failures["Probe"] = 30, 30 },
+			func(w *world) { w.host.Failures["Task"], w.host.Failures["Probe"] = 15, 15 },
 			want{job.Succeeded, "", "", "OpStarted OpLaunching OpTaskRunning OpSucceeded", "", 1},
 		},
 	}

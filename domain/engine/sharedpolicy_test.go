@@ -95,7 +95,7 @@ func TestNothingRunsAfterPolicyWasOnlyRecorded(t *testing.T) {
 				if _, err := book.Enforce(context.Background(), policy(), op.Digest{}); err != nil {
 					t.Fatal(err)
 				}
-				w.start(func(c *engine.Config) { c.Policies = book })
+				w.start(func(c *setup) { c.Policies = book })
 				<-w.engine.Ready()
 				w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
 				read := make(chan struct{})
@@ -153,7 +153,7 @@ func TestOpsAfterReloadRunUnderNewPolicy(t *testing.T) {
 			if _, err := book.Enforce(context.Background(), policy(), op.Digest{}); err != nil {
 				t.Fatal(err)
 			}
-			w.start(func(c *engine.Config) { c.Policies = book })
+			w.start(func(c *setup) { c.Policies = book })
 			<-w.engine.Ready()
 			w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
 			store.slow.Store(true)

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -83,7 +82,7 @@ func TestStaleRecoveryKeepsNextAttemptLive(t *testing.T) {
 			n := nonce(fmt.Sprint("slow to read ", i))
 			all, slow[eventstore.StreamID(n.Stream())] = append(all, n), true
 		}
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.Store = unreadable{c.Store, slow, func(ctx context.Context) error {
 				select {
 				case <-read:
@@ -154,7 +153,7 @@ func leadsAgain(t *testing.T, during func(a *world) signedop.Document) (a *world
 	pass(2 * lease)
 	d = during(a)
 	lose(func(s eventstore.StreamID) bool { return s == eventstore.StreamID(op.AliveStream("lab")) })
-	b := newWorldOver(a, "node-b", sharing(a), func(c *engine.Config) {
+	b := newWorldOver(a, "node-b", sharing(a), func(c *setup) {
 		c.Pending = func(context.Context) ([]op.Nonce, error) { return nil, nil }
 	})
 	pass(3 * lease)
@@ -225,7 +224,7 @@ func claimedAnewElsewhere(t *testing.T) (a, b *world, d signedop.Document, lose 
 	lose = losesAppends(a)
 	var blind atomic.Bool
 	blind.Store(true)
-	a.start(sharing(a), func(c *engine.Config) {
+	a.start(sharing(a), func(c *setup) {
 		list := c.Pending
 		c.Pending = func(ctx context.Context) ([]op.Nonce, error) {
 			if blind.Load() {
@@ -289,7 +288,7 @@ func TestLiveOpDoesNotWaitForRecovery(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		claimed, done := make(chan struct{}), make(chan struct{})
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			list := inFlight(w)
 			c.Pending = func(ctx context.Context) ([]op.Nonce, error) {
 				<-claimed

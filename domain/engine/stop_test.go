@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -72,7 +71,7 @@ func TestStopDoesNotWaitForHangingHost(t *testing.T) {
 		w := newWorld(t)
 		hang := hangingHost{w.host}
 		w.stop()
-		w.start(func(c *engine.Config) { c.Host = hang })
+		w.start(func(c *setup) { c.Host = hang })
 		go w.engine.RunSignedJob(context.Background(), signed(t, order(web3())))
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -98,7 +97,7 @@ func (hangingHost) Facts(ctx context.Context, _ op.Target) (op.Facts, error) {
 
 func TestAnswerBlamesHangingHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, func(c *engine.Config) { c.Host = hangingHost{c.Host} })
+		w := newWorld(t, func(c *setup) { c.Host = hangingHost{c.Host} })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		a := w.engine.RunSignedJob(ctx, signed(t, order(web3())))
@@ -169,13 +168,13 @@ func TestStopDoesNotWaitForRecovery(t *testing.T) {
 				mute.Store(true)
 				return host.TaskSearch{Complete: true}
 			}
-			return func(c *engine.Config) {
+			return func(c *setup) {
 				recovering(w)(c)
 				c.Store = muteStore{c.Store, &mute, false}
 			}
 		},
 		"that reads the op again": func(w *world, _ chan struct{}) option {
-			return func(c *engine.Config) {
+			return func(c *setup) {
 				recovering(w)(c)
 				c.Store = muteStore{c.Store, new(atomic.Bool), true}
 			}

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -23,7 +22,7 @@ import (
 const lease = 30 * time.Second
 
 func sharing(w *world) option {
-	return func(c *engine.Config) {
+	return func(c *setup) {
 		c.Lease, c.Pending = lease, inFlight(w)
 		// A look must not get stale while a test changes the leader.
 		c.Timing = journal.DefaultIntervals()
@@ -110,7 +109,7 @@ func TestStandbyHasNoAlarms(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := newWorld(t)
 				a.stop()
-				a.start(sharing(a), func(c *engine.Config) { c.RollbackDetection = guard })
+				a.start(sharing(a), func(c *setup) { c.RollbackDetection = guard })
 				pass(3 * time.Minute)
 				b := newWorldOver(a, "node-b", sharing(a))
 				if !a.engine.Leadership().Leads || a.engine.Suspended() == nil {
@@ -294,7 +293,7 @@ func TestNothingIsClaimedBeforeOnLeadSucceeds(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		calls := 0
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.OnLead = func(context.Context) error {
 				if calls++; calls < 3 {
 					return context.DeadlineExceeded
@@ -314,7 +313,7 @@ func TestSupersededInstanceWithoutLeaseStaysSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
-		w.start(func(c *engine.Config) {
+		w.start(func(c *setup) {
 			c.OnLead = func(context.Context) error { return context.DeadlineExceeded }
 		})
 		pass(time.Second)

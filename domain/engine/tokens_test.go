@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -127,7 +126,7 @@ func registerWorld(t *testing.T, opts ...option) (*world, *tokenHost) {
 }
 
 func registered(w *world, h *tokenHost) option {
-	return func(c *engine.Config) {
+	return func(c *setup) {
 		c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestStart: h, op.GuestDestroy: h}
 		c.Pending = inFlight(w)
 		c.RecoverEvery = 20 * time.Second
@@ -272,7 +271,7 @@ func TestWhenCredentialsAreRemoved(t *testing.T) {
 
 func TestCredentialStaysWhileFenceStands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, h := registerWorld(t, func(c *engine.Config) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 4 * time.Hour })
+		w, h := registerWorld(t, func(c *setup) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 4 * time.Hour })
 		h.Do(func(f *hosttest.Host) {
 			f.Searcher = finds(host.TaskSearch{Exact: true, Complete: true})
 			f.Finding = found(op.EffectNone, "as it was")
@@ -430,7 +429,7 @@ func TestNewestCredentialIsLastOnRecord(t *testing.T) {
 func TestAcceptedCredentialsAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		accepted := map[string]bool{"writ@pve!w-lost-1": true, "writ@pve!w-lost-2": true}
-		w, h := registerWorld(t, func(c *engine.Config) {
+		w, h := registerWorld(t, func(c *setup) {
 			known := c.RollbackDetection.Announced
 			c.RollbackDetection.Announced = func(ctx context.Context, id string) (leader.Announcement, bool, error) {
 				if accepted[id] {
@@ -460,7 +459,7 @@ func TestAcceptedCredentialsAreRemoved(t *testing.T) {
 func TestCredentialsWhileLaunchingIsSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stranger atomic.Bool
-		w, h := registerWorld(t, func(c *engine.Config) {
+		w, h := registerWorld(t, func(c *setup) {
 			c.RollbackDetection.Foreign = func(context.Context) ([]string, error) {
 				if stranger.Load() {
 					return []string{"writ@pve!w-stranger-1"}, nil

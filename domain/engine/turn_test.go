@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
@@ -37,7 +36,7 @@ func (m tokenMaker) Launch(ctx context.Context, a host.Attempt, l *op.Launching)
 }
 
 func makingTokens(ready chan struct{}) option {
-	return func(c *engine.Config) {
+	return func(c *setup) {
 		c.MakesTokens = true
 		c.Executors[op.GuestDestroy] = tokenMaker{c.Executors[op.GuestDestroy], ready}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -55,7 +56,7 @@ func (e *Engine) stopsWipe(ctx context.Context, g bin.Guest, doc signedop.Docume
 	mayBeLifted := doc.StandingOrder != "" && slices.ContainsFunc(g.Keeps, counts)
 	var owner op.Observed
 	if g.IsHeld() || mayBeLifted {
-		owner, err = e.cfg.ReadOwner(ctx, g.Order.Target.Owner())
+		owner, err = host.ReadOwner(ctx, e.guests, g.Order.Target.Owner())
 		if err != nil {
 			return false, false, err
 		}

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -32,7 +31,7 @@ func newClockSite(t *testing.T) *clockSite {
 }
 
 func (s *clockSite) boot() {
-	s.start(witnessedBy(s.mark), func(c *engine.Config) {
+	s.start(witnessedBy(s.mark), func(c *setup) {
 		c.Clock = &s.own
 		c.RollbackDetection.HostTime = func(context.Context) (time.Time, error) { return s.hosts.Now(), s.hostFailure }
 	})

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"context"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -16,12 +15,9 @@ type BackupQuery struct {
 	Protect  bool      // it is protected or, if there is no such backup, its storage would protect it
 }
 
-// A Backup is the result of a [FindBackup].
+// A Backup is the answer to a [BackupQuery].
 type Backup struct {
 	Seen  *op.BackupSeen // nil if there is none
 	Node  string         // can read it
 	Lacks string         // why there is none, for people
 }
-
-// FindBackup looks for such a backup. It returns an error if it finds none, but couldn't read everything that may hold one.
-type FindBackup func(ctx context.Context, q BackupQuery) (Backup, error)

@@ -36,26 +36,25 @@ func canWait(in op.Intent) bool {
 	return in.NeedsStoppedGuest() || deletesGuestVolume
 }
 
-// WaitsIn returns engine.Config.Waits for the requests in a ledger.
-func WaitsIn(from journal.Ledger) func(context.Context, op.Nonce) (bool, error) {
-	return func(ctx context.Context, n op.Nonce) (bool, error) {
-		h, err := Load(ctx, from, n)
-		if err != nil {
-			return false, fmt.Errorf("its request can't be read: %s", journal.Redacted(n, err))
-		}
-		return h.State != "" && h.hasWait(), nil
+// Stored reads the requests in a ledger for the engine. It implements engine.Requests.
+type Stored struct{ Ledger journal.Ledger }
+
+// Waits reports whether an op has a request in which it waits for its day.
+func (s Stored) Waits(ctx context.Context, n op.Nonce) (bool, error) {
+	h, err := Load(ctx, s.Ledger, n)
+	if err != nil {
+		return false, fmt.Errorf("its request can't be read: %s", journal.Redacted(n, err))
 	}
+	return h.State != "" && h.hasWait(), nil
 }
 
-// DelayedPlansIn returns engine.Config.DelayedPlan for the requests in a ledger.
-func DelayedPlansIn(from journal.Ledger) func(context.Context, op.Nonce) (op.Plan, bool, error) {
-	return func(ctx context.Context, n op.Nonce) (op.Plan, bool, error) {
-		h, err := Load(ctx, from, n)
-		if err != nil || h.State == "" {
-			return op.Plan{}, false, err
-		}
-		return h.Made.Plan, h.inBin() || h.waits(), nil
+// DelayedPlan returns the plan of an op's request, and whether that was made for a later time.
+func (s Stored) DelayedPlan(ctx context.Context, n op.Nonce) (op.Plan, bool, error) {
+	h, err := Load(ctx, s.Ledger, n)
+	if err != nil || h.State == "" {
+		return op.Plan{}, false, err
 	}
+	return h.Made.Plan, h.inBin() || h.waits(), nil
 }
 
 // An obsolete says why a request can never run, and under which name its nonce is voided.

@@ -14,17 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// OwnerOn returns engine.Config.ReadOwner for a host.
-func OwnerOn(h Host) func(ctx context.Context, vmid int) (op.Observed, error) {
-	return func(ctx context.Context, vmid int) (op.Observed, error) {
-		at, found, err := h.FindGuest(ctx, vmid)
-		if err != nil || !found {
-			return op.Observed{}, err
-		}
-		return h.ReadGuest(ctx, at)
-	}
-}
-
 func targetOf(seen op.Observed) op.Target {
 	return op.Target{Node: seen.Node, Guest: &op.Guest{Type: seen.Type, VMID: seen.VMID}}
 }
@@ -99,7 +88,7 @@ func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
 	g := a.guest
 	target := g.Order.Target
 	if target.Guest == nil {
-		return OwnerOn(a.cfg.Host)(ctx, target.Owner())
+		return host.ReadOwner(ctx, a.cfg.Host, target.Owner())
 	}
 	target.Node = cmp.Or(g.Check.Node, target.Node)
 	strandedInBin := g.State == bin.StateStranded && !g.MarkedAt.IsZero()

@@ -77,7 +77,7 @@ type Host interface {
 	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing
 	// or host.ErrNodeOff.
 	Started(ctx context.Context, target op.Target, since host.Since) (string, error)
-	// FindBackup is a [host.FindBackup].
+	// FindBackup returns an error if it finds no backup, but couldn't read everything that may hold one.
 	FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error)
 	// ReadOnce returns a context under which the host is asked each question once.
 	ReadOnce(ctx context.Context) context.Context

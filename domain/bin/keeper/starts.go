@@ -95,7 +95,7 @@ func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
 // dates its tasks in whole seconds. So the task that has just made the guest would look like a later one, and keep it.
 func (k *Keeper) PrepareWait(ctx context.Context, target op.Target, inBin bool) (nodeAhead int64, err error) {
 	if target.Guest == nil {
-		owner, err := OwnerOn(k.cfg.Host)(ctx, target.Owner())
+		owner, err := host.ReadOwner(ctx, k.cfg.Host, target.Owner())
 		if err != nil || !owner.Found {
 			return 0, err
 		}

@@ -22,17 +22,17 @@ func (j *Job) readGuestRecord(now time.Time) Command {
 	j.run.offSince = time.Time{}
 
 	switch doc, owner := j.document(), j.ownerOfTarget(); {
-	case j.MayWait && j.sub.Pinning:
+	case j.sub.Pinning:
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{
 			Document: signedop.Document{Target: j.sub.Intent.Target}, Owner: owner, Marking: true,
 		})
-	case j.MayWait && j.sub.Recycling != nil:
+	case j.sub.Recycling != nil:
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{
 			Document: *j.sub.Recycling, Owner: j.sub.Recycling.Target.Owner(), Marking: true,
 		})
-	case j.MayWait && doc.Class == op.StorageWipe:
+	case doc.Class == op.StorageWipe:
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc})
-	case doc.SetAside != "", j.MayWait && owner != 0 && dependsOnGuestRecord(doc):
+	case doc.SetAside != "", owner != 0 && dependsOnGuestRecord(doc):
 		// The guest may have been used, and switched off again, while the op waited for it.
 		j.run.offSince = now.Round(0) // it is compared with the dates of the node's tasks
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc, Owner: owner})
@@ -150,7 +150,7 @@ func dependsOnGuestRecord(doc signedop.Document) bool {
 // mayBeHeld reports whether a wait could stop the op.
 func (j *Job) mayBeHeld() bool {
 	takesFromGuests := j.sub.Intent.Class == op.StorageWipe || j.ownerOfTarget() != 0
-	return j.MayWait && takesFromGuests && bin.CanBeHeld(j.sub.Intent)
+	return takesFromGuests && bin.CanBeHeld(j.sub.Intent)
 }
 
 func (j *Job) readNewWaits() Command {

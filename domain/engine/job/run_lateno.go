@@ -8,7 +8,7 @@ import (
 
 // mayFollowLateNo reports whether the attempt must read the op's late noes. That read follows the claim: a no that it misses is newer
 // than the claim, so its caller finds this attempt, and voids it or learns that it is too late.
-func (j *Job) mayFollowLateNo() bool { return j.ReadsLateNoes && j.op.Attempt > 1 }
+func (j *Job) mayFollowLateNo() bool { return j.op.Attempt > 1 }
 
 func (j *Job) onLateNoes(now time.Time, in LateNoesRead) Command {
 	switch {

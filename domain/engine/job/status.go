@@ -39,7 +39,7 @@ func (j *Job) Contested() *op.Contested { return j.task.contested }
 // it or the service can stop. Its successor continues from the record, so the job may not while it knows something
 // that isn't recorded yet. A run only may while the host doesn't answer.
 func (j *Job) Preemptible() bool {
-	mayLetGo := j.Recovering() || (j.Resumable && j.Unanswered())
+	mayLetGo := j.Recovering() || j.Unanswered()
 	return mayLetGo && j.task.contested == nil && j.phase != phaseReadContested
 }
 

@@ -76,6 +76,10 @@ func (w *world) settle(s *state, p, j int) {
 			step("pauses", job.Paused{})
 		case job.ReadLateNoes:
 			step("finds no late no", job.LateNoesRead{})
+		case job.ReadGuestRecord:
+			step("reads the guest's record", job.GuestRecordRead{})
+		case job.ReadNewWaits:
+			step("finds no new wait", job.NewWaitsRead{})
 		case job.ReadPolicy:
 			if q.epoch == 0 || q.stopping {
 				step("is not the leader", job.PolicyRead{Err: errors.New("another instance leads")})

@@ -106,9 +106,7 @@ func (m *memo) submit(instance int, seed uint8) uint32 {
 			Intent: m.order.Intent, Envelope: m.order.Envelope, SubmittedBy: m.order.Caller,
 			Recycling: enginetest.RecyclingFor(m.order.Intent), Pinning: m.order.Intent.Class.ChangesPin(),
 		}
-		j := job.New(identity(instance, 0), timing, m.draw, sub)
-		j.ReadsLateNoes = true
-		return j
+		return job.New(identity(instance, 0), timing, m.draw, sub)
 	})
 }
 

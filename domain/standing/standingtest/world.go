@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -72,17 +73,17 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	book := standing.NewBook(s.Store, clocktest.Clock{})
 
 	var err error
+	pending := func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.Memory) }
 	s.Engine, err = engine.New(context.Background(), engine.Config{
-		Identity: who, Store: s.Store, Policies: s.Policies, Host: w.Host, StandingOrders: book,
+		Identity: who, Store: s.Store, Policies: s.Policies, Host: w.Host,
 		Executors: w.Host.Executors(), Clock: clocktest.Clock{}, Random: w.Random,
-		Log:     slog.New(slog.DiscardHandler),
-		Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.Memory) },
-		Lease:   lease, RecoverEvery: 30 * time.Second, Started: w.Host.Started,
+		Log:   slog.New(slog.DiscardHandler),
+		Lease: lease, RecoverEvery: 30 * time.Second,
 		OnLead: func(ctx context.Context) error {
 			_, err := s.Policies.Enforce(ctx, w.Policy, op.Digest{})
 			return err
 		},
-	})
+	}, pending, request.Stored{Ledger: s.Store}, w.Host, book)
 	if err != nil {
 		w.tb.Fatalf("start the engine: %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -52,11 +53,11 @@ func (h *history) rise(life int) *machine {
 	pace.StaleLook, pace.StaleSurvey = time.Hour, time.Hour // in a hurry, a moment without a processor is long
 	m.engine, err = engine.New(m.ctx, engine.Config{
 		Identity: who, Store: store, Policies: book, Host: pve, Executors: map[op.Class]host.Executor{op.GuestDestroy: pve},
-		Clock: h.clock, Timing: pace, Log: slog.New(slog.NewTextHandler(h.log, nil)), Pending: m.pending,
+		Clock: h.clock, Timing: pace, Log: slog.New(slog.NewTextHandler(h.log, nil)),
 		Random:            func() (c op.Claim) { _, _ = rand.Read(c[:]); return c },
 		RollbackDetection: leader.Detection{HighWater: witness{m}},
 		OnLead:            func(ctx context.Context) error { _, err := book.Enforce(ctx, powerPolicy(), op.Digest{}); return err },
-	})
+	}, m.pending, enginetest.NoRequests{}, enginetest.UnreadableGuests{}, enginetest.NoStandingOrders{})
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
@@ -145,10 +145,11 @@ func (s *sim) rise(i *instance) {
 	var reached host.Host = executor{p}
 	executors := map[op.Class]host.Executor{op.GuestDestroy: executor{p}}
 	guard := leader.Detection{HighWater: i.copy.witnessOf(i.name), Foreign: p.foreign, HostTime: p.hostTime, Shared: !s.alone}
+	var guests engine.Guests = enginetest.UnreadableGuests{}
 	var carried asked
 	if s.world != nil {
 		carried, executors = p.carried(&guard)
-		reached = carried
+		reached, guests = carried, carried
 	}
 	log := slog.New(slog.DiscardHandler)
 	if s.verbose != nil {
@@ -165,7 +166,6 @@ func (s *sim) rise(i *instance) {
 		},
 		OnLead:            p.onLead,
 		RollbackDetection: guard,
-		Pending:           p.pending,
 	}
 	cfg.MakesTokens = s.world != nil || !s.host.shared
 	if s.burst != nil {
@@ -174,18 +174,14 @@ func (s *sim) rise(i *instance) {
 	if !s.alone {
 		cfg.Lease = s.lease
 	}
-	if s.requests != nil {
-		cfg.DelayedPlan = request.DelayedPlansIn(st)
-		cfg.Waits, cfg.ReadOwner, cfg.Started = request.WaitsIn(st), keeper.OwnerOn(carried), carried.Started
-		p.standingOrders = standing.NewBook(st, p)
-		cfg.StandingOrders = p.standingOrders
-	}
+	p.standingOrders = standing.NewBook(st, p)
 	ctx, cancel := context.WithCancel(context.Background())
 	p.endViews = cancel
+	pending := p.pending
 	if s.views {
-		p.follow(ctx, st, &cfg, log)
+		pending = p.follow(ctx, st, log)
 	}
-	e := must(engine.New(ctx, cfg))
+	e := must(engine.New(ctx, cfg, pending, request.Stored{Ledger: st}, guests, p.standingOrders))
 	p.engine = e
 	if s.requests != nil {
 		p.serveRequests(ctx, &cfg, carried)
@@ -215,12 +211,12 @@ func (p *process) enforce(ctx context.Context) error {
 }
 
 // follow lists ops in flight by the service's own projection.
-func (p *process) follow(ctx context.Context, st store, cfg *engine.Config, log *slog.Logger) {
+func (p *process) follow(ctx context.Context, st store, log *slog.Logger) engine.Pending {
 	view := viewtest.NewMemory()
 	queue := recoveryqueue.New(view)
 	runner := projections.New(st, "memory", view, queue, log)
 	go func() { _ = runner.Run(ctx) }()
-	cfg.Pending = func(ctx context.Context) ([]op.Nonce, error) {
+	return func(ctx context.Context) ([]op.Nonce, error) {
 		if err := runner.WaitCaughtUp(ctx); err != nil {
 			return nil, err
 		}

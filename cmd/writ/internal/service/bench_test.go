@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
@@ -145,7 +146,8 @@ func benchEngine(b *testing.B, store eventstore.Store, opts ...func(*engine.Conf
 	for _, o := range opts {
 		o(&cfg)
 	}
-	e, err := engine.New(context.Background(), cfg)
+	e, err := engine.New(context.Background(), cfg,
+		enginetest.NothingToRecover, enginetest.NoRequests{}, enginetest.UnreadableGuests{}, enginetest.NoStandingOrders{})
 	if err != nil {
 		b.Fatal(err)
 	}

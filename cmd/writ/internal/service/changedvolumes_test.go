@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -116,7 +117,7 @@ func runSigned(t *testing.T, r *proxmoxtest.ClassRig, in op.Intent, x host.Execu
 	e, err := engine.New(t.Context(), engine.Config{
 		Identity: who, Store: store, Policies: book, Host: r.Host, Executors: map[op.Class]host.Executor{in.Class: x},
 		Clock: clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler),
-	})
+	}, enginetest.NothingToRecover, enginetest.NoRequests{}, r.Host, enginetest.NoStandingOrders{})
 	r.Add(err)
 	t.Cleanup(func() { _ = e.Stop(canceledContext()) })
 	seen, obstacles := r.Look(in)

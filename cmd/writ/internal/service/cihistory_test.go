@@ -18,11 +18,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/client/orders/orderstest"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -105,10 +105,8 @@ func (h *ciHistory) start(store eventstore.Store) {
 	h.store = store
 	h.engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Policies: policies, Host: h.host, Executors: h.host.Executors(), Clock: h, Random: newClaim, Log: log,
-		Pending:        func(context.Context) ([]op.Nonce, error) { return nil, nil },
-		StandingOrders: book, Waits: request.WaitsIn(store), ReadOwner: keeper.OwnerOn(h.host),
-		Started: h.host.Started, FindBackup: h.host.FindBackup, RollbackDetection: leader.Detection{HostTime: h.host.Time},
-	})
+		RollbackDetection: leader.Detection{HostTime: h.host.Time},
+	}, enginetest.NothingToRecover, request.Stored{Ledger: store}, h.host, book)
 	s.must(err)
 	<-h.engine.Ready()
 	service := requesttest.HealthyService{Draw: newClaim}

@@ -8,7 +8,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -80,28 +79,24 @@ func (p enginePart) start(ctx context.Context, _ *workers) error {
 		store, tracer = s.tracer.Store(store), s.tracer
 	}
 
-	var err error
-	s.Engine, err = engine.New(ctx, engine.Config{
+	cfg := engine.Config{
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.Host),
 		IsNodeRemoved:     s.Host.IsRemoved,
 		Executors:         s.metrics.Executors(s.Host.Executors()),
 		Clock:             clock.Monotonic{},
 		Random:            newClaim,
 		Log:               s.opts.Log,
-		Pending:           recoveryqueue.InFlight(s.views.of(&recoveryqueue.Queue{})),
 		OpLaunched:        client.NewBook(who, s.Store, clock.System{}, func() uint64 { return s.Engine.Leadership().Epoch }).NoteOp,
-		StandingOrders:    s.standingOrders,
-		Waits:             request.WaitsIn(store),
-		DelayedPlan:       request.DelayedPlansIn(store),
-		ReadOwner:         keeper.OwnerOn(s.Host),
-		Started:           s.Host.Started,
-		FindBackup:        s.Host.FindBackup,
 		RollbackDetection: rollbackChecks{s}.detection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Elect: s.election.begun, RaiseFormat: func(ctx context.Context) error { return s.Store.RaiseFormat(ctx, who) },
 		MakesTokens: s.Host.Mode() == access.ModeAttempt,
 		GivesWay:    s.instances.givesWay,
 		Timing:      pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
-	})
+	}
+	pending := recoveryqueue.InFlight(s.views.of(&recoveryqueue.Queue{}))
+
+	var err error
+	s.Engine, err = engine.New(ctx, cfg, pending, request.Stored{Ledger: store}, s.Host, s.standingOrders)
 	return err
 }
 

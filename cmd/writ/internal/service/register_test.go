@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -157,7 +158,7 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	s.userConfig.service = s
 	c := engine.Config{
 		Identity: w.who, Store: w.store, Policies: w.book, Host: host, Executors: host.Executors(),
-		Clock: clock.System{}, Random: newClaim, Log: log, Pending: w.pending,
+		Clock: clock.System{}, Random: newClaim, Log: log,
 		RollbackDetection: leader.Detection{
 			Register: host.Register(), Announced: rollbackChecks{s}.announcedAt,
 			Foreign: rollbackChecks{s}.foreignAttempts, HostTime: host.Time, HostFull: s.userConfig.check,
@@ -166,7 +167,7 @@ func (w *faultWorld) startStarter(change ...func(*engine.Config)) {
 	for _, f := range change {
 		f(&c)
 	}
-	w.engine, err = engine.New(w.t.Context(), c)
+	w.engine, err = engine.New(w.t.Context(), c, w.pending, enginetest.NoRequests{}, host, enginetest.NoStandingOrders{})
 	w.must(err)
 	w.t.Cleanup(func() { _ = w.engine.Stop(canceledContext()) })
 }

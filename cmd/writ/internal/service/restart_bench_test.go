@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
@@ -165,8 +166,8 @@ func restart(b *testing.B, dir string, began time.Time) (accounted, surveyed tim
 		Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(benchLedger)}, Instance: "bench"}, Store: w.store,
 		Policies: engine.NewPolicyBook(w.store, journal.Identity{}, clock.System{}), Host: rememberingHost{},
 		Executors: map[op.Class]host.Executor{op.GuestDestroy: rememberingHost{}},
-		Clock:     clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler), Pending: recoveryqueue.InFlight(w.feed),
-	})
+		Clock:     clock.System{}, Random: newClaim, Log: slog.New(slog.DiscardHandler),
+	}, recoveryqueue.InFlight(w.feed), enginetest.NoRequests{}, enginetest.UnreadableGuests{}, enginetest.NoStandingOrders{})
 	if err != nil {
 		b.Fatal(err)
 	}
