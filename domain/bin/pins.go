@@ -1,15 +1,10 @@
 package bin
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
-
-	"github.com/looplab/fsm"
 
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
@@ -90,36 +85,6 @@ const (
 	PinsSet     PinState = "pinned"
 )
 
-// pinTable caches all transitions, by state and type of event.
-var pinTable = sync.OnceValue(func() map[PinState]map[string]PinState {
-	none, pending, set := string(PinsNone), string(PinsPending), string(PinsSet)
-	events := fsm.Events{
-		{Name: TypePinningBegan, Src: []string{none, pending, set}, Dst: pending},
-		{Name: TypePinned, Src: []string{none, pending, set}, Dst: set},
-		{Name: TypeUnpinned, Src: []string{pending, set}, Dst: none},
-	}
-
-	all := map[PinState]map[string]PinState{PinsNone: {}, PinsPending: {}, PinsSet: {}}
-	for from, next := range all {
-		for _, e := range events {
-			m := fsm.NewFSM(string(from), events, nil)
-			err := m.Event(context.Background(), e.Name) //nolint:forbidigo // see table
-			if _, stays := errors.AsType[fsm.NoTransitionError](err); err == nil || stays {
-				next[e.Name] = PinState(m.Current())
-			}
-		}
-	}
-	return all
-})
-
-func pinTransition(from PinState, typ string) (PinState, error) {
-	to, ok := pinTable()[from][typ]
-	if !ok {
-		return from, fmt.Errorf("%s is not allowed when the guest's backups are %s", typ, from)
-	}
-	return to, nil
-}
-
 // Pins is what the ledger says about the pins of one VMID.
 type Pins struct {
 	State    PinState
@@ -175,19 +140,18 @@ func (r PinRecord) Apply(typ string, data []byte) (PinRecord, error) {
 		return r, nil
 	case *PinningBegan:
 		vmid, p = e.VMID, r.Of(e.VMID)
-		p.SetAside, p.At = e.SetAside, e.At
+		p.State, p.SetAside, p.At = PinsPending, e.SetAside, e.At
 		if !slices.Contains(p.Places, e.Place) {
 			p.Places = append(slices.Clip(p.Places), e.Place)
 		}
 	case *Pinned:
 		vmid, p = e.VMID, r.Of(e.VMID)
-		p.SetAside, p.At, p.Risk = e.SetAside, e.At, e.Risk
+		p.State, p.SetAside, p.At, p.Risk = PinsSet, e.SetAside, e.At, e.Risk
 	case *Unpinned:
-		vmid, p = e.VMID, r.Of(e.VMID)
-	}
-
-	if p.State, err = pinTransition(p.State, typ); err != nil {
-		return r, err
+		if r.Of(e.VMID).State == PinsNone {
+			return r, fmt.Errorf("%s is not allowed when the guest's backups are %s", typ, PinsNone)
+		}
+		vmid, p.State = e.VMID, PinsNone
 	}
 
 	next := make(map[int]Pins, len(r.byVMID)+1)
