@@ -19,6 +19,9 @@ type Look struct {
 	Began time.Time
 	// Answers belong to the host's adapter.
 	Answers sync.Map
+	// Lifetime is set if the look's caller may hang up. That frees no worker of the host. So a read that has begun then goes on until its
+	// deadline, or until Lifetime ends.
+	Lifetime context.Context //nolint:containedctx // it outlasts the call
 }
 
 // OrNew returns the look if it is recent enough to be continued, and otherwise a new one. The look may be nil.

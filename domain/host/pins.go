@@ -13,11 +13,21 @@ type PinReader interface {
 	CheckPinRights(ctx context.Context) error
 	// BackupPlaces returns all places that can hold backups.
 	BackupPlaces(ctx context.Context) ([]BackupPlace, error)
-	// ListBackups lists a VMID's backups in a place, or all of them if the VMID is 0. A place that no longer exists has none.
+	// ListBackups lists a VMID's backups in a place, or all of them if the VMID is 0. A place that no longer exists has none. If the
+	// storage doesn't answer, the error is a SilentStorageError.
 	ListBackups(ctx context.Context, at BackupPlace, vmid int) (BackupList, error)
 	// ReadPinNotes reads the notes of a backup.
 	ReadPinNotes(ctx context.Context, backup op.Target) (PinNotes, error)
 }
+
+// A SilentStorageError means that a storage on a node hasn't answered. That concerns all of its guests, and each further read would hold
+// one of the node's workers for as long.
+type SilentStorageError struct{ Cause error }
+
+func (e SilentStorageError) Error() string { return e.Cause.Error() }
+
+// Unwrap returns the cause.
+func (e SilentStorageError) Unwrap() error { return e.Cause }
 
 // PinNotes is what a backup's notes mean for its pin.
 type PinNotes struct {

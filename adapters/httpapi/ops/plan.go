@@ -320,7 +320,7 @@ func (a *api) planWait(ctx context.Context, target op.Target, role string) *Plan
 }
 
 // beginPlan takes one of the slots for plans. Under the returned context, the host is asked each question once. So a plan and its
-// expect describe the same target.
+// expect describe the same target. A caller that hangs up starts no further read, and keeps its slot until the host has answered.
 func (a *api) beginPlan(ctx context.Context) (_ context.Context, end func(), _ *route.Problem) {
 	if a.Stopping.Err() != nil {
 		return ctx, nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted")
@@ -338,7 +338,7 @@ func (a *api) beginPlan(ctx context.Context) (_ context.Context, end func(), _ *
 		cancel()
 		<-a.plans
 	}
-	return host.WithLook(ctx, &host.Look{Began: a.Now()}), end, nil
+	return host.WithLook(ctx, &host.Look{Began: a.Now(), Lifetime: a.Stopping}), end, nil
 }
 
 // Op reverses [PlanOf], so that clients can compute the digest.

@@ -159,7 +159,7 @@ func (c *Client) ActiveFront(ctx context.Context) Endpoint {
 // Get reads a path below the API's root. An error is a *StatusError, a *RequestError, or about an answer that Proxmox
 // VE wouldn't send.
 func (c *Client) Get(ctx context.Context, at Endpoint, path string) (Reply, error) {
-	return question{"", at.URL.Host, path}.ask(ctx, func() (Reply, error) { return c.GetAs(ctx, at, path, c.Token) })
+	return question{"", at.URL.Host, path}.ask(ctx, func(ctx context.Context) (Reply, error) { return c.GetAs(ctx, at, path, c.Token) })
 }
 
 // A UserReader reads as a user who has logged in. It has no way to send anything but GET.
@@ -172,7 +172,8 @@ type UserReader interface {
 
 // GetAsUser is Client.Get for a user.
 func GetAsUser(ctx context.Context, user UserReader, at Endpoint, path string) (Reply, error) {
-	return question{user.Name(), at.URL.Host, path}.ask(ctx, func() (Reply, error) { return user.GetAsUser(ctx, at, path) })
+	read := func(ctx context.Context) (Reply, error) { return user.GetAsUser(ctx, at, path) }
+	return question{user.Name(), at.URL.Host, path}.ask(ctx, read)
 }
 
 // Read decodes a path at an endpoint.

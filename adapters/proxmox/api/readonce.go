@@ -50,9 +50,9 @@ func (q question) answer(ctx context.Context) *answer {
 }
 
 // ask returns the answer that the context's look has, or reads. Errors aren't kept.
-func (q question) ask(ctx context.Context, read func() (Reply, error)) (Reply, error) {
+func (q question) ask(ctx context.Context, read func(context.Context) (Reply, error)) (Reply, error) {
 	if host.LookOf(ctx) == nil || ctx.Err() != nil {
-		return read()
+		return read(ctx)
 	}
 	ReadSince(ctx) // no answer may be older than that
 	a := q.answer(ctx)
@@ -63,11 +63,26 @@ func (q question) ask(ctx context.Context, read func() (Reply, error)) (Reply, e
 	if r := a.reply.Load(); r != nil {
 		return *r, nil
 	}
-	r, err := read()
+	r, err := readToEnd(ctx, read)
 	if err == nil {
 		a.reply.Store(&r)
 	}
 	return r, err
+}
+
+// readToEnd calls read. If the context's look has a lifetime, a cancellation only prevents the start of the read.
+func readToEnd(ctx context.Context, read func(context.Context) (Reply, error)) (Reply, error) {
+	lifetime := host.LookOf(ctx).Lifetime
+	deadline, isBounded := ctx.Deadline()
+	if lifetime == nil || !isBounded || ctx.Err() != nil {
+		return read(ctx)
+	}
+
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	defer cancel()
+	detach := context.AfterFunc(lifetime, cancel)
+	defer detach()
+	return read(ctx)
 }
 
 // HasRead reports whether the context's look has the API token's answer for a path.

@@ -120,10 +120,16 @@ func (cl *Cluster) backupsOn(
 		return nil, "the node is not online"
 	}
 
+	// Only a plan can do without a storage's backups. Any other search asks the storage itself.
+	need, silent := q.needOf(s), silentStorage{node, s.Name}
+	if earlier, known := answersOf(ctx).Load(silent); known && need == Optional {
+		return nil, fmt.Sprint(earlier)
+	}
+
 	var rows []Volume
 	var err error
 	nameOnly := ""
-	switch need := q.needOf(s); {
+	switch {
 	case sees && q.inBatch:
 		rows, err = cl.finishedBackups(ctx, node, s, 0, need)
 	case sees:
@@ -131,19 +137,35 @@ func (cl *Cluster) backupsOn(
 	default:
 		nameOnly = cl.GrantAdvice(rightsToSeeBackups(s.Name, q.vmid))
 		rows, err = cl.backupNames(ctx, node, s.Name, q.vmid, need)
-		if err != nil {
-			err = fmt.Errorf("%w; to list them in another way: %s", err, nameOnly)
-		}
 	}
-	if err != nil {
+
+	switch {
+	case s.provesSilence(err):
+		answersOf(ctx).Store(silent, err)
+		return nil, err.Error()
+	case err != nil && !sees:
+		return nil, fmt.Sprintf("%v; to list them in another way: %s", err, nameOnly)
+	case err != nil:
 		return nil, err.Error()
 	}
+
 	for _, row := range rows {
 		if row.Content == "backup" && row.VMID != nil && int(*row.VMID) == q.vmid {
 			found = append(found, ListedBackup{row, node, bool(s.Shared), nameOnly})
 		}
 	}
 	return found, ""
+}
+
+// A silentStorage is the key under which a look notes the error of a storage that hasn't answered.
+type silentStorage nodeStorage
+
+// provesSilence reports whether the error of a list means that the storage is off or hangs. Other errors may only concern one guest. So
+// may the timeout of a backup server, which lists each guest apart. Its lane spares the other guests that wait.
+func (s Storage) provesSilence(err error) bool {
+	e := api.AsStatus(err)
+	isOff := isServerOff(err) || (e != nil && api.MatchAny(activationFailures, e.Text()))
+	return isOff || (api.Unavailable(err) && !s.IsBackupServer())
 }
 
 // A noPreviewError means that the preview of a pruning was refused. The host's own texts read as if writ had tried to prune.

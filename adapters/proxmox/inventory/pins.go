@@ -113,6 +113,9 @@ func (cl *Cluster) ListBackups(ctx context.Context, at host.BackupPlace, vmid in
 		return host.BackupList{}, cmp.Or(err, errors.New("writ may not see the backups there: see writ doctor"))
 	}
 	rows, err := cl.finishedBackups(ctx, node, s, vmid, Optional)
+	if s.provesSilence(err) {
+		return host.BackupList{}, host.SilentStorageError{Cause: err}
+	}
 	if err != nil {
 		return host.BackupList{}, err
 	}

@@ -25,6 +25,8 @@ const maxPinPause = 10 * time.Minute
 // A pinQueue is the cached state of the pins. The ledger and the host decide what happens to them.
 type pinQueue struct {
 	record journal.Updater[bin.PinRecord]
+	// silent has the errors of the places that haven't answered in the present round. Only TendPins uses it.
+	silent map[host.BackupPlace]error
 
 	mu      sync.Mutex // guards what follows
 	epoch   uint64     // of the term in which the record's VMIDs were added
@@ -108,6 +110,7 @@ func (k *Keeper) TendPins(ctx context.Context, epoch uint64) {
 		return
 	}
 
+	k.pins.silent = make(map[host.BackupPlace]error)
 	k.relistIfDue(ctx)
 
 	mayAct := sync.OnceValue(func() bool { return k.mayChangePins(ctx) })

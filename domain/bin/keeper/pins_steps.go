@@ -241,14 +241,24 @@ func (p *pinPass) listIn(ctx context.Context, place host.BackupPlace) (host.Back
 	return list, err
 }
 
+// listBackups asks a silent place only once in a round, so that its guests don't hold up those on other storages.
 func (k *Keeper) listBackups(ctx context.Context, place host.BackupPlace, vmid int) (host.BackupList, error) {
+	if err := k.pins.silent[place]; err != nil {
+		return host.BackupList{}, err
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	list, err := k.cfg.Host.ListBackups(ctx, place, vmid)
-	if err != nil {
-		return list, fmt.Errorf("the backups on storage %s can't be listed: %w", place.Storage, err)
+	if err == nil {
+		return list, nil
 	}
-	return list, nil
+
+	err = fmt.Errorf("the backups on storage %s can't be listed: %w", place.Storage, err)
+	if errors.As(err, new(host.SilentStorageError)) {
+		k.pins.silent[place] = err
+	}
+	return list, err
 }
 
 func (k *Keeper) recordPins(ctx context.Context, e journal.Event) error {
