@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -120,6 +121,8 @@ type powerResult struct {
 	// The guest was running at the announcement and is running now. Restarted means that it was stopped in between, and
 	// stayed that it wasn't. Neither is set if that is unknown.
 	restarted, stayed bool
+	// aborted means that the task of a shutdown or reboot was told to stop, and did.
+	aborted bool
 	// killed means that the task's worker was killed, and may have left processes behind.
 	killed bool
 	// noOrphans is why no such process can be left; empty if that is unknown.
@@ -133,10 +136,10 @@ type powerResult struct {
 const uptimeTolerance = 5 * time.Second
 
 func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
-	w := &powerResult{
-		p: p, elapsed: time.Since(p.Attempt.Announced.At),
-		killed: wasKilled(p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus),
-	}
+	waitsForGuest := p.Attempt.Class == op.GuestShutdown || p.Attempt.Class == op.GuestReboot
+	w := &powerResult{p: p, elapsed: time.Since(p.Attempt.Announced.At)}
+	w.aborted = waitsForGuest && strings.HasSuffix(p.ExitStatus, "received interrupt")
+	w.killed = !w.aborted && wasKilled(p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus)
 
 	at, err := p.Host.LocateFor(ctx, p.Before.Node, p.Guest)
 	switch {
@@ -282,6 +285,13 @@ func (w *powerResult) unfinished() host.Finding {
 	return f
 }
 
+// stoppedWaiting is the finding after people have stopped the task of a shutdown or reboot, usually to stop the guest by force. The op
+// must end, or it would block that stop. As after a timeout, the guest may have got the request, so the effect is never none.
+func (w *powerResult) stoppedWaiting() host.Finding {
+	return newFinding(op.EffectPartial, nil, w.state(), fmt.Sprintf(
+		"its task was stopped (%q), and the guest may still act on the request. Check the guest", api.Clip(w.p.ExitStatus)))
+}
+
 // unclear returns a finding if the guest's status doesn't matter.
 func (w *powerResult) unclear() (host.Finding, bool) {
 	switch {
@@ -295,6 +305,8 @@ func (w *powerResult) unclear() (host.Finding, bool) {
 		return newFinding(op.EffectUnknown, nil, w.gone), true
 	case w.overruledBy != "":
 		return w.overruled(), true
+	case w.aborted:
+		return w.stoppedWaiting(), true
 	case w.killed:
 		return w.unfinished(), true
 	}

@@ -110,6 +110,7 @@ func TestPowerFindings(t *testing.T) {
 		}
 	}
 	const deaf, stubborn = "VM quit/powerdown failed - got timeout", "container did not stop"
+	const aborted, abortedChild = "received interrupt", "command 'lxc-stop -n 107 --nokill --timeout 60' failed: received interrupt"
 	cases := []struct {
 		name   string
 		kind   pvesim.Kind
@@ -143,6 +144,15 @@ func TestPowerFindings(t *testing.T) {
 		{"deaf", pvesim.QEMU, op.GuestShutdown, fails(cluster.StageAct, deaf), nothing, op.EffectPartial, "it may still do so"},
 		{"deaf at first", pvesim.QEMU, op.GuestShutdown, fails(cluster.StageAct, deaf), stop, op.EffectUnknown, "can't tell by whom"},
 		{"deaf", pvesim.LXC, op.GuestShutdown, fails(cluster.StageAct, stubborn), nothing, op.EffectPartial, "it may still do so"},
+		{"hung, task stopped", pvesim.QEMU, op.GuestShutdown, fails(cluster.StageAct, aborted), nothing, op.EffectPartial, "task was stopped"},
+		{"hung, task stopped, then off", pvesim.LXC, op.GuestShutdown, fails(cluster.StageAct, abortedChild), stop, op.EffectPartial, "task was stopped"},
+		{"hung, task stopped", pvesim.LXC, op.GuestReboot, fails(cluster.StageStop, abortedChild), nothing, op.EffectPartial, "task was stopped"},
+		{"hung, task stopped, then off", pvesim.QEMU, op.GuestReboot, fails(cluster.StageStop, aborted), stop, op.EffectPartial, "task was stopped"},
+		{"hung, task stopped", pvesim.QEMU, op.GuestStop, fails(cluster.StageAct, aborted), nothing, op.EffectUnknown, "killed or interrupted"},
+		{
+			"hung, task killed", pvesim.QEMU, op.GuestShutdown, fails(cluster.StageAct, "unexpected status"),
+			nothing, op.EffectUnknown, "killed or interrupted",
+		},
 		{"deaf", pvesim.QEMU, op.GuestReboot, fails(cluster.StageStop, deaf), nothing, op.EffectPartial, "it may still do so"},
 		{
 			"deaf at first, migrated meanwhile", pvesim.QEMU, op.GuestReboot, fails(cluster.StageStop, deaf),
