@@ -96,7 +96,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	// This wait can be long, so suspensions and fences are checked after it.
 	ctx, cancel := l.whileWanted(t)
 	defer cancel()
-	lock, blocked := e.targets.LockInGroup(ctx, c.Key, lockModeOf(l.job.Intent()), groupOf(l.job.Intent()), priorityOf(l.job.Op()))
+	lock, blocked := e.targets.Lock(ctx, c.Key, lockModeOf(l.job.Intent()), groupOf(l.job.Intent()), priorityOf(l.job.Op()))
 	if err := e.suspension.Suspended(); err != nil && lock != nil {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
@@ -128,6 +128,9 @@ func lockModeOf(in op.Intent) targetlock.Mode {
 	}
 	if overrule := in.Params.OverruleShutdown; in.Class == op.GuestStop && overrule != nil && *overrule {
 		return targetlock.Overruling
+	}
+	if in.Class == op.GuestShutdown {
+		return targetlock.ShuttingDown
 	}
 	return targetlock.InOrder
 }

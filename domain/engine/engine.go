@@ -103,6 +103,7 @@ func New(ctx context.Context, cfg Config, pending Pending, requests Requests, gu
 		e.elector.Run(
 			e.recovery.run,
 			e.elector.CheckHost,
+			e.elector.KeepMark,
 			e.recovery.sweepTokens,
 		)
 	})
@@ -256,7 +257,7 @@ func (e *Engine) Stop(ctx context.Context) error {
 
 	e.flushCounts()       //nolint:contextcheck // even if ctx has ended
 	e.elector.Resign(ctx) // last, so that the successor finds nothing running
-	e.detector.SaveMark() //nolint:contextcheck // even if ctx has ended
+	e.elector.SaveLastMark(ctx)
 	return nil
 }
 
@@ -275,6 +276,14 @@ func (e *Engine) Protects(t op.Target) string {
 // WhileIdle calls do while no op has the target of an intent and no fence protects it. Otherwise it returns
 // the reason. A fence may rely on protection that others have set, which must stay then.
 func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
+	mode := targetlock.InOrder
+	if isHarmless(in) {
+		mode = targetlock.Harmless
+	}
+	return e.whileLocked(ctx, in, mode, targetlock.NoOp, do)
+}
+
+func (e *Engine) whileLocked(ctx context.Context, in op.Intent, mode targetlock.Mode, p targetlock.Priority, do func()) error {
 	t, why := e.elector.AwaitTermOrObstacle(ctx)
 	if why.Exists() {
 		return why.Err()
@@ -283,11 +292,7 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 		return err
 	}
 
-	mode := targetlock.InOrder
-	if isHarmless(in) {
-		mode = targetlock.Harmless
-	}
-	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), mode)
+	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), mode, "", p)
 	if lock == nil {
 		return cmp.Or(blocked, op.Because("an op is at work on the guest")).Err()
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/internal/targetlock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
@@ -267,9 +268,10 @@ func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, own
 }
 
 // WhileKeeping calls do while no op has a target or a volume of that guest, and no wipe is about to launch. Otherwise it returns
-// the reason. Unlike WhileIdle, it doesn't wait for fences. Nor does it wait for an op that takes nothing from its volume.
+// the reason. Unlike WhileIdle, it doesn't wait for fences. Nor does it wait for an op that takes nothing from its volume, or that is
+// still queued behind other guests' ops. do must only need the ledger, because nothing limits how many run at a time.
 func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy error) {
-	err := e.WhileIdle(ctx, op.Intent{Target: t}, func() {
+	err := e.whileLocked(ctx, op.Intent{Target: t}, targetlock.Keeping, targetlock.Unlimited, func() {
 		// Wipes and ops on volumes don't take the guest's lock. They make themselves known and then check this count, and this
 		// does the reverse. So at least one of the two sees the other.
 		e.countKeeping(t.Owner(), 1)

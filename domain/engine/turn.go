@@ -49,13 +49,15 @@ func ticketOf(o op.Op, c job.TakeTurn) turns.Ticket {
 		Node:     c.Node,
 		Storages: fmt.Sprint(s.Facts.Storages),
 		Since:    s.At,
-		Urgent:   priorityOf(o) != targetlock.Ordinary,
+		Urgent:   priorityOf(o).IsUrgent(),
 	}
 }
 
-// priorityOf lets a person's stop or shutdown come first.
+// priorityOf lets a person's stop or shutdown come first. The op that ends a keep takes no slot, because the keeper limits those.
 func priorityOf(o op.Op) targetlock.Priority {
 	switch s := o.Started; {
+	case s.Class == op.GuestKeep:
+		return targetlock.Unlimited
 	case s.Standing == nil && s.Class == op.GuestStop:
 		return targetlock.UrgentStop
 	case s.Standing == nil && s.Class == op.GuestShutdown:

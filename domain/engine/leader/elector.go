@@ -55,7 +55,8 @@ type Elector struct {
 	standby  bool          // another instance leads, or may lead; false during the first try to take over
 	leader   string        // see Leader
 	resigned bool
-	unread   error // see ReadError
+	unread   error               // see ReadError
+	followed eventstore.Position // how far follow has read, including other programs' events
 }
 
 // NewElector returns an elector that does nothing until Run is called. Terms end with stopping,

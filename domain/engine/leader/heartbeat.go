@@ -33,7 +33,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 	var compared time.Time
 	since := e.cfg.Clock.Now()
 	for first := true; ; first = false {
-		// Regularly, so that a takeover has little left to read.
+		// Regularly, so that a standby notices a restore.
 		if now := e.cfg.Clock.Now().Round(0); now.Sub(compared).Abs() >= e.cfg.Detector.cfg.Every {
 			compared = now
 			if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil && e.stopping.Err() == nil {
@@ -70,7 +70,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			return now.epoch, true
 		}
 
-		if e.waitToTryAgain(e.stopping, e.cfg.Lease/5) != nil {
+		if e.waitAndKeepMark(e.cfg.Lease/5) != nil {
 			return 0, false
 		}
 	}

@@ -13,14 +13,13 @@ import (
 )
 
 const (
-	saveMarkEvery = time.Second     // while this instance leads
-	hostRetry     = 2 * time.Second // until a check succeeds
+	checkClockEvery = time.Second
+	hostRetry       = 2 * time.Second // until a check succeeds
 	// hostBoot is how long the first check may fail without an alarm. When a node boots, writ starts before the host's API.
 	hostBoot = 5 * time.Minute
 )
 
-// CheckHost compares the ledger with the host's credentials, and the clock with the host's, during a whole term. It also saves
-// the mark.
+// CheckHost compares the ledger with the host's credentials, and the clock with the host's, during a whole term.
 func (e *Elector) CheckHost(t *Term) {
 	e.cfg.Detector.checkHost(t.Context(), t.SetHostAsked, func(ctx context.Context) error { return e.confirmLead(ctx, t) })
 }
@@ -62,9 +61,8 @@ func (d *Detector) checkHost(ctx context.Context, asked func(), confirm func(con
 			asked()
 		}
 
-		d.Now()      // notices if the clock was set back, or corrected
-		d.SaveMark() //nolint:contextcheck // the mark is saved even as the term ends
-		if d.cfg.Clock.Wait(ctx, saveMarkEvery) != nil {
+		d.Now() // notices if the clock was set back, or corrected
+		if d.cfg.Clock.Wait(ctx, checkClockEvery) != nil {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -232,7 +233,12 @@ type ledgerEnd struct {
 // a wrong clock. A notice dated in the future would otherwise stop launching until that time, even after a restart.
 var engineStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
 
+// include skips the events of other programs in a shared database. Those can be deleted, which would look like a rollback.
 func (x *ledgerEnd) include(rec eventstore.Recorded) {
+	if tail, err := op.TailAfter(journal.RecordOf(rec)); err != nil || tail.Chain == (op.Digest{}) {
+		return
+	}
+
 	x.mark.Position = rec.Position
 	x.mark.Event = rec.ID
 	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && engineStreams.Passes(rec.Stream) {
@@ -242,29 +248,13 @@ func (x *ledgerEnd) include(rec eventstore.Recorded) {
 
 // readFromMark looks for the marked event, and reads the few events after it.
 func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (ledgerEnd, error) {
-	ledger := d.cfg.Store.LedgerID()
 	found := ledgerEnd{mark: seen, at: seen.At}
 	var after eventstore.Cursor
-
 	if marked {
-		if seen.Ledger != ledger {
-			return found, &oldLedgerError{
-				why: fmt.Sprintf("the high-water mark is that of ledger %s, this is ledger %s", seen.Ledger, ledger), advice: adviceForOldCopy,
-			}
+		if err := d.findMarked(ctx, seen); err != nil {
+			return found, err
 		}
-		// Position 0 marks an empty ledger.
-		if seen.Position > 0 {
-			rec, err := d.cfg.Store.EventFrom(ctx, seen.Position)
-			switch {
-			case errors.Is(err, eventstore.ErrNoEvent):
-				return found, d.explainMissing(ctx, seen)
-			case err != nil:
-				return found, err
-			case rec.Position != seen.Position || rec.ID != seen.Event:
-				return found, d.explainMissing(ctx, seen)
-			}
-			after = eventstore.After(seen.Position)
-		}
+		after = cursorAfter(seen.Position)
 	}
 
 	for rec, err := range d.cfg.Store.ReadAll(ctx, after, eventstore.Filter{}) {
@@ -282,6 +272,33 @@ func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (le
 		found.include(rec)
 	}
 	return found, nil
+}
+
+// cursorAfter allows position 0, which marks an empty ledger.
+func cursorAfter(p eventstore.Position) eventstore.Cursor {
+	if p == 0 {
+		return eventstore.Cursor{}
+	}
+	return eventstore.After(p)
+}
+
+// findMarked returns an error unless the ledger has the marked event.
+func (d *Detector) findMarked(ctx context.Context, seen Mark) error {
+	if ledger := d.cfg.Store.LedgerID(); seen.Ledger != ledger {
+		return &oldLedgerError{
+			why: fmt.Sprintf("the high-water mark is that of ledger %s, this is ledger %s", seen.Ledger, ledger), advice: adviceForOldCopy,
+		}
+	}
+	if seen.Position == 0 {
+		return nil
+	}
+
+	rec, err := d.cfg.Store.EventFrom(ctx, seen.Position)
+	isAnother := err == nil && (rec.Position != seen.Position || rec.ID != seen.Event)
+	if isAnother || errors.Is(err, eventstore.ErrNoEvent) {
+		return d.explainMissing(ctx, seen)
+	}
+	return err
 }
 
 // explainMissing returns the error for a ledger that lacks the marked event.

@@ -14,6 +14,12 @@ func TestOnlyUrgentOpsUseSpareSlots(t *testing.T) {
 		"other ops":          {[]Priority{other, other}, []Priority{other}},
 		"regular slot first": {[]Priority{stop, other}, []Priority{stop}},
 		"stops":              {[]Priority{other, stop, stop, stop, stop, stop}, []Priority{other, stop, stop, stop, stop}},
+		"work that is no op": {[]Priority{other, NoOp, NoOp, other}, []Priority{other, NoOp}},
+		"no op first":        {[]Priority{NoOp, other}, []Priority{NoOp, other}},
+		"unlimited": {
+			[]Priority{other, shutdown, shutdown, shutdown, Unlimited, Unlimited, stop},
+			[]Priority{other, shutdown, shutdown, shutdown, Unlimited, Unlimited, stop},
+		},
 		"shutdowns leave one": {
 			[]Priority{other, shutdown, shutdown, shutdown, shutdown, stop, stop}, []Priority{other, shutdown, shutdown, shutdown, stop},
 		},
@@ -25,7 +31,7 @@ func TestOnlyUrgentOpsUseSpareSlots(t *testing.T) {
 				var running []Priority
 				for i, p := range c.arrive {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-					if lock, _ := locks.LockInGroup(ctx, string(rune('a'+i)), InOrder, "", p); lock != nil {
+					if lock, _ := locks.Lock(ctx, string(rune('a'+i)), InOrder, "", p); lock != nil {
 						held, running = append(held, lock), append(running, p)
 					}
 					cancel()

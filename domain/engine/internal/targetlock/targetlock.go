@@ -1,5 +1,5 @@
 // Package targetlock runs ops on one target one after another, in order of arrival, and limits how many run
-// at a time. There is one exception: a stop that overrules a shutdown joins that shutdown.
+// at a time. There are two exceptions, so that a no and a stop never wait for the ops of other guests: see overtake.go.
 package targetlock
 
 import (
@@ -18,7 +18,7 @@ type Table struct {
 	mu      sync.Mutex // guards what follows
 	queues  map[string][]*Lock
 	blocked map[string]map[string]Blocker // by target and op or task
-	groups  map[string]chan struct{}      // see LockInGroup
+	groups  map[string]chan struct{}      // see Lock
 }
 
 // NewTable returns an empty table. At most parallel ops run at a time, apart from those in the spare slots.
@@ -38,10 +38,11 @@ type Lock struct {
 	mode    Mode
 
 	// These are guarded by Table.mu.
-	holds    bool // granted is closed
-	yields   bool // the op only waits for its shutdown to end
-	joined   bool // the op shares target and slot with a shutdown
-	harmless bool // see MarkHarmless
+	holds    bool               // granted is closed
+	giveWay  context.CancelFunc // ends the holder's wait for its places; nil unless it is waiting for them
+	yields   bool               // the op only waits for its shutdown to end
+	joined   bool               // the op shares target and slot with a shutdown
+	harmless bool               // see MarkHarmless
 }
 
 // A Mode says how an op waits for its target.
@@ -49,10 +50,12 @@ type Mode uint8
 
 // The ways to wait.
 const (
-	InOrder    Mode = iota
-	Recovering      // no op overtakes it
-	Overruling      // a stop that ends a shutdown
-	Harmless        // like InOrder, and AtRisk ignores it even while it waits
+	InOrder      Mode = iota
+	Recovering        // no op overtakes it
+	ShuttingDown      // like InOrder, and a stop may overrule it
+	Overruling        // a stop that ends a shutdown
+	Keeping           // records a keep, and sends nothing to the host
+	Harmless          // like InOrder, and AtRisk ignores it even while it waits
 )
 
 func (t *Lock) grant() {
@@ -62,42 +65,37 @@ func (t *Lock) grant() {
 	}
 }
 
-// Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
-// the reason.
-func (l *Table) Lock(ctx context.Context, key string, mode Mode) (lock *Lock, whyBlocked op.Obstacle) {
-	return l.LockInGroup(ctx, key, mode, "", Ordinary)
+// Lock waits for the target, for one of a group's few places unless its name is empty, and for a slot. The op keeps the group's place
+// until LeaveGroup or Unlock. Lock returns nil if ctx ends first, or if the target is blocked, with the reason.
+func (l *Table) Lock(ctx context.Context, key string, mode Mode, group string, p Priority) (lock *Lock, whyBlocked op.Obstacle) {
+	lock, _ = l.LockBlocked(ctx, key, mode, func() {})
+
+	for placed := false; ; placed = l.awaitPlaces(ctx, lock, group, p) {
+		// Checked after each wait, as select picks any of several ready cases.
+		if ctx.Err() != nil {
+			why := l.whyNoSlot(lock, p)
+			l.Unlock(lock)
+			return nil, why
+		}
+		if why := l.WhyBlocked(key); why.Exists() {
+			l.Unlock(lock)
+			return nil, why
+		}
+		if placed {
+			return lock, op.Obstacle{}
+		}
+	}
 }
 
-// LockInGroup is like Lock, but also waits for one of a group's few places, unless its name is empty. The op keeps that place until
-// LeaveGroup or Unlock.
-func (l *Table) LockInGroup(ctx context.Context, key string, mode Mode, group string, p Priority) (lock *Lock, whyBlocked op.Obstacle) {
-	lock, locked := l.LockBlocked(ctx, key, mode, func() {})
-	if !locked {
-		l.Unlock(lock)
-		return nil, op.Obstacle{}
-	}
-	if why := l.WhyBlocked(key); why.Exists() {
-		l.Unlock(lock)
-		return nil, why
-	}
+// whyNoSlot explains a timeout that no op has caused.
+func (l *Table) whyNoSlot(lock *Lock, p Priority) op.Obstacle {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 
-	if group != "" { // before the slot, so that a large group can't take all slots
-		l.joinGroup(ctx, lock, group)
+	if p == NoOp && lock.holds {
+		return op.Because("writ is waiting for the host's answers about other guests")
 	}
-	if !lock.joined { // all slots may be taken by shutdowns that hang
-		lock.slot = l.slots.take(ctx, p)
-	}
-
-	// Checked again, as select picks any of several ready cases.
-	if ctx.Err() != nil {
-		l.Unlock(lock)
-		return nil, op.Obstacle{}
-	}
-	if why := l.WhyBlocked(key); why.Exists() {
-		l.Unlock(lock)
-		return nil, why
-	}
-	return lock, op.Obstacle{}
+	return op.Obstacle{}
 }
 
 // LockBlocked waits for the target even if it is blocked, so that recovery can settle what blocks it. queued
@@ -110,7 +108,7 @@ func (l *Table) LockBlocked(ctx context.Context, key string, mode Mode, queued f
 		lock.grant()
 	}
 	l.queues[key] = append(l.queues[key], lock)
-	l.admitStop(key)
+	l.admitUrgent(key)
 	l.mu.Unlock()
 
 	queued()
@@ -121,42 +119,18 @@ func (l *Table) LockBlocked(ctx context.Context, key string, mode Mode, queued f
 	return lock, ctx.Err() == nil // again, as select picks any ready case
 }
 
-// Yield lets a stop that overrules shutdowns share a target. Call it once the shutdown has its task: the op sends nothing
-// more, so the two can't race. Other ops wait until both have ended.
-func (l *Table) Yield(lock *Lock) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	lock.yields = true
-	l.admitStop(lock.key)
-}
-
-// admitStop grants a target to the first overruling stop, if a shutdown has it alone and yields. Call it with mu held.
-func (l *Table) admitStop(key string) {
-	queue := l.queues[key]
-	if len(queue) < 2 || !queue[0].yields || queue[1].holds {
-		return
-	}
-
-	i := 1 + slices.IndexFunc(queue[1:], func(t *Lock) bool { return t.mode != InOrder })
-	if i == 0 || queue[i].mode != Overruling {
-		return
-	}
-
-	// The stop overtakes the ops that wait, and shares the target with its holder.
-	stop := queue[i]
-	copy(queue[2:i+1], queue[1:i])
-	queue[1] = stop
-	stop.joined = true
-	stop.grant()
-}
-
 // Unlock releases a target, or a place in the queue for it.
 func (l *Table) Unlock(lock *Lock) {
-	lock.LeaveGroup()
-	if lock.slot != nil {
-		<-lock.slot
-	}
+	lock.leavePlaces()
 	l.leaveQueue(lock)
+}
+
+func (t *Lock) leavePlaces() {
+	t.LeaveGroup()
+	if t.slot != nil {
+		<-t.slot
+		t.slot = nil
+	}
 }
 
 // MarkHarmless notes that a lock's op takes nothing from its target, so that AtRisk ignores it.
@@ -250,5 +224,5 @@ func (l *Table) leaveQueue(lock *Lock) {
 
 	l.queues[lock.key] = queue
 	queue[0].grant()
-	l.admitStop(lock.key)
+	l.admitUrgent(lock.key)
 }

@@ -12,7 +12,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 		const guest = "qemu/104"
 		locks := NewTable(2)
 		at := func() {}
-		first, _ := locks.Lock(t.Context(), guest, InOrder)
+		first, _ := locks.Lock(t.Context(), guest, InOrder, "", Ordinary)
 
 		wanted, letGo := context.WithCancel(t.Context())
 		recovery, came := make(chan *Lock), make(chan bool, 1)
@@ -24,7 +24,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 		synctest.Wait()
 		next := make(chan string)
 		go func() {
-			held, why := locks.Lock(t.Context(), guest, InOrder)
+			held, why := locks.Lock(t.Context(), guest, InOrder, "", Ordinary)
 			if held != nil {
 				why.Text = "nothing: it has the target"
 			}
@@ -63,7 +63,7 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 		{"UPID:pve1", ""},
 	} {
 		locks.Unblock(guest, step.ends)
-		held, why := locks.Lock(t.Context(), guest, InOrder)
+		held, why := locks.Lock(t.Context(), guest, InOrder, "", Ordinary)
 		if why.Text != step.want {
 			t.Errorf("after %s: blocked by %q, want %q", step.ends, why, step.want)
 		}
@@ -77,7 +77,7 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 func queueFor(ctx context.Context, locks *Table, key string, mode Mode) <-chan *Lock {
 	got := make(chan *Lock, 1)
 	go func() {
-		lock, _ := locks.Lock(ctx, key, mode)
+		lock, _ := locks.Lock(ctx, key, mode, "", Ordinary)
 		got <- lock
 	}()
 	synctest.Wait()
@@ -89,7 +89,7 @@ func TestOverrulingStopJoinsRunningShutdown(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const guest = "qemu/104"
 			locks := NewTable(1)
-			shutdown, _ := locks.Lock(t.Context(), guest, InOrder)
+			shutdown, _ := locks.Lock(t.Context(), guest, InOrder, "", Ordinary)
 			destroy, stop := queueFor(t.Context(), locks, guest, InOrder), queueFor(t.Context(), locks, guest, Overruling)
 			if len(stop) > 0 {
 				t.Fatal("the stop has the target before the shutdown has its task")
@@ -116,7 +116,7 @@ func TestOverrulingStopWaitsForRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guest = "qemu/104"
 		locks := NewTable(3)
-		shutdown, _ := locks.Lock(t.Context(), guest, InOrder)
+		shutdown, _ := locks.Lock(t.Context(), guest, InOrder, "", Ordinary)
 		locks.Yield(shutdown)
 		queueFor(t.Context(), locks, guest, Recovering)
 		if stop := queueFor(t.Context(), locks, guest, Overruling); len(stop) > 0 {
