@@ -187,6 +187,7 @@ linters:
             - $gostd
             - github.com/writ-pve/writ/domain/engine/job$
             - github.com/writ-pve/writ/domain/eventstore$
+            - github.com/writ-pve/writ/domain/journal$
             - github.com/writ-pve/writ/domain/op$
             - github.com/writ-pve/writ/domain/signedop$
             - github.com/writ-pve/writ/internal/wait$

@@ -192,7 +192,12 @@ var rows = []Row{
 	row(client.TypeDelayed, client.DelayPrefix, func(e *client.Delayed) string {
 		return fmt.Sprintf("a call of %s is delayed: %s", e.AuthID, e.Why)
 	}),
-	row(journal.TypeObstacleFound, journal.ObstaclePrefix, func(e *journal.ObstacleFound) string { return "the order is held back: " + e.Why }),
+	row(journal.TypeObstacleFound, journal.ObstaclePrefix, func(e *journal.ObstacleFound) string {
+		if e.IsAboutOp() {
+			return e.Summary()
+		}
+		return "the order is held back: " + e.Why
+	}),
 	row(client.TypeOwns, client.OwnsPrefix, clientOwns),
 	row(client.TypeProtected, client.ProtectedPrefix, clientProtected),
 	row(client.TypeMadeSnapshot, client.SnapshotPrefix, func(e *client.MadeSnapshot) string {

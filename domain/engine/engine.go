@@ -105,6 +105,7 @@ func New(ctx context.Context, cfg Config, pending Pending, requests Requests, gu
 			e.elector.CheckHost,
 			e.elector.KeepMark,
 			e.recovery.sweepTokens,
+			e.recordObstacles,
 		)
 	})
 	return e, nil

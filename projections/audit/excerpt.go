@@ -43,7 +43,7 @@ func WriteExcerpt(ctx context.Context, w io.Writer, from eventstore.Reader, ledg
 	}
 
 	for _, c := range x.orders {
-		x.need(request.Stream(c.Nonce), c.Nonce.Stream(), op.LateNoStream(c.Nonce))
+		x.need(request.Stream(c.Nonce), c.Nonce.Stream(), op.LateNoStream(c.Nonce), obstacleStream(c.Nonce))
 	}
 	x.need(decisionStreams...)
 	for i := 0; i < len(x.streams); i++ { // events add further streams

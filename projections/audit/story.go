@@ -108,6 +108,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		s.Headline = requestHeadline + lapsedApprovals(events) + "; " + s.Headline
 	}
 
+	s.addObstacles(&order.Op, events)
 	s.addRollbacks(&order, history.rollbacks.Rollbacks)
 
 	waited, guestHeadline := guestSteps(events, given)

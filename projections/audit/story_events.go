@@ -78,7 +78,7 @@ func collect(
 	}
 
 	prefixes := append(slices.Clone(decisionStreams), op.StreamPrefix+given, op.LateNoPrefix+given, request.StreamPrefix+given)
-	prefixes = append(prefixes, agentPrefix, upidPrefix, gatePrefix, standing.Register)
+	prefixes = append(prefixes, obstacleStream(op.Nonce(given)), agentPrefix, upidPrefix, gatePrefix, standing.Register)
 	prefixes = append(prefixes, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix, seal.Stream)
 	filter := eventstore.Filter{StreamPrefixes: prefixes}
 
@@ -134,7 +134,7 @@ func collectStreams(
 	ctx context.Context, l streamReader, n op.Nonce, history *gateHistory,
 ) (events []eventstore.Recorded, gaps []Finding, err error) {
 	c := storyCollector{ledger: l, history: history}
-	ownStreams := []string{n.Stream(), op.LateNoStream(n), request.Stream(n)}
+	ownStreams := []string{n.Stream(), op.LateNoStream(n), request.Stream(n), obstacleStream(n)}
 	if err := c.readStreams(ctx, slices.Concat(ownStreams, decisionStreams)...); err != nil {
 		return nil, nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
@@ -43,6 +44,8 @@ type Item struct {
 	LeftToPeople string
 	// LastFailure is how the previous attempt ended, if there was one.
 	LastFailure *Failure
+	// Obstacle is the leader's newest advice on record; nil until the attempt first needs people.
+	Obstacle *journal.ObstacleFound
 	// Corrupt is why writ can't have written the stream; empty if it can.
 	Corrupt string
 }
@@ -95,7 +98,7 @@ func (r row) item(stream eventstore.StreamID) Item {
 	return Item{
 		Stream: stream, Nonce: nonce, State: r.State, OpID: r.OpID, Attempt: r.Attempt, Since: since,
 		Class: r.Class, Target: r.Target, Why: r.why(), Node: r.Node, UPID: r.UPID,
-		LeftToPeople: r.LeftToPeople, LastFailure: r.LastFailure, Corrupt: r.Corrupt,
+		LeftToPeople: r.LeftToPeople, LastFailure: r.LastFailure, Obstacle: r.Obstacle, Corrupt: r.Corrupt,
 	}
 }
 

@@ -6,19 +6,23 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
 
-// Filter selects the events of ops, and their late noes: the voids that came after an attempt was announced.
+// Filter selects the events of ops, their obstacles, and their late noes: the voids that came after an attempt was announced.
 func (q *Queue) Filter() eventstore.Filter {
-	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.LateNoPrefix}}
+	return eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.LateNoPrefix, journal.ObstaclePrefix}}
 }
 
 // Apply updates the row of the event's op, and lists the op for as long as it is unfinished.
 func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	if key, isLateNo := strings.CutPrefix(string(e.Stream), op.LateNoPrefix); isLateNo {
 		return markDeclined(ctx, view, key)
+	}
+	if key, isObstacle := strings.CutPrefix(string(e.Stream), journal.ObstaclePrefix); isObstacle {
+		return noteObstacle(ctx, view, key, e)
 	}
 
 	key := projections.Key(e.Stream)
@@ -44,6 +48,22 @@ func markDeclined(ctx context.Context, view *projections.Changes, key string) er
 	}
 
 	r.Declined = true
+	return r.store(view, key, oldKey)
+}
+
+// noteObstacle keeps the leader's advice about an attempt. Recovery needs this view, so an event that can't be read is skipped.
+func noteObstacle(ctx context.Context, view *projections.Changes, key string, e projections.Event) error {
+	found, unreadable := op.DecodeAs(e.Type, e.Data, new(journal.ObstacleFound))
+	if usable := unreadable == nil && found.IsAboutOp(); !usable {
+		return nil
+	}
+
+	r, oldKey, err := find(ctx, view, key)
+	if err != nil || !r.State.InFlight() || r.Attempt != found.Attempt { // the attempt has ended since the leader read it
+		return err
+	}
+
+	r.Obstacle = found
 	return r.store(view, key, oldKey)
 }
 
@@ -96,6 +116,7 @@ func (r *row) learn(e op.Event) {
 			r.LeftToPeople = e.Reason
 		}
 	case *op.Failed:
+		r.Obstacle = nil
 		r.LastFailure = &Failure{Attempt: e.Attempt, Kind: e.Kind, Message: e.Message, Evidence: e.Evidence, At: e.At}
 	}
 }
@@ -137,6 +158,8 @@ type row struct {
 	LeftToPeople string `json:"left_to_people,omitempty"`
 	// Declined means that the op has a late no, so it must be voided if it fails without an effect.
 	Declined bool `json:"declined,omitzero"`
+	// Obstacle is the leader's newest advice on record about the attempt in flight.
+	Obstacle *journal.ObstacleFound `json:"obstacle,omitempty"`
 	// Noticed is when the store recorded the event that is illegal or can't be decoded.
 	Noticed time.Time `json:"noticed,omitzero"`
 }

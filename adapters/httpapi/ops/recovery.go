@@ -70,7 +70,7 @@ type RecoveryItem struct {
 	Since    time.Time `json:"since" doc:"The time of the operation's newest event."`
 	UPID     string    `json:"upid,omitempty" doc:"The host's task, if known."`
 
-	Advice    *job.Advice `json:"advice,omitempty" doc:"What holds the operation up, and what to do. Omitted in answers about the past."`
+	Advice    *job.Advice `json:"advice,omitempty" doc:"What holds the operation up, and what to do. In answers about the past, it is omitted until the attempt first needs people."`
 	NextCheck time.Time   `json:"next_check,omitzero" doc:"When recovery checks the operation again. Omitted while it is checking."`
 
 	Indeterminate bool         `json:"indeterminate" doc:"The last check couldn't determine the outcome. Recovery keeps checking. If the host no longer has the evidence, people must settle the operation."`

@@ -1,11 +1,12 @@
 // Shows the service's advice about an operation in flight. The page adds no guesses of its own.
 
 import { element } from './element.js';
+import { momentText } from './time.js';
 
 /**
  * @typedef {{effect: string, refusal?: string, warning?: string, advised?: boolean}} AnswerOption
- * @typedef {{why: string, ends: string, outlook: string, next?: string, answers: AnswerOption[]}} Advice
- * @typedef {{advice?: Advice, indeterminate?: boolean, corrupt?: string, waits_for?: string}} Advised an earlier state of the ledger has no advice
+ * @typedef {{why: string, ends: string, outlook: string, next?: string, since?: string, answers: AnswerOption[]}} Advice
+ * @typedef {{advice?: Advice, indeterminate?: boolean, corrupt?: string, waits_for?: string}} Advised the past may have no advice
  */
 
 /**
@@ -39,7 +40,7 @@ export function nextStep({ advice }) {
   if (!advice) return [];
   const parts = (advice.next ?? 'You don’t need to do anything.').split('`');
   return [
-    element('p', { key: 'outlook' }, advice.outlook),
+    element('p', { key: 'outlook' }, advice.outlook, advice.since ? ` The leader recorded that ${momentText(advice.since)}.` : ''),
     element('p', { key: 'next' }, parts.map((part, i) => i % 2 === 1 ? element('code', {}, part) : part)),
   ];
 }

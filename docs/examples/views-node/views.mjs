@@ -1,15 +1,16 @@
 // Rebuilds writ's applied keys and recovery queue from its stream of events. It needs Node 20 or later, and no packages.
 //
-//   curl -sSN -H "Authorization: Bearer $WRIT_TOKEN" "$WRIT_URL/v1/events?streams=op-" | node views.mjs
+//   curl -sSN -H "Authorization: Bearer $WRIT_TOKEN" "$WRIT_URL/v1/events?streams=op-,obstacles-" | node views.mjs
 //
-// It prints both views as one line of JSON when it has caught up, and after each further event. It keeps them in memory, so each run
-// begins with the first event.
+// It prints both views as one line of JSON when it has caught up, and after each further event. The line also names the ops that need
+// people, with the cause. It keeps everything in memory, so each run begins with the first event.
 
 import { createInterface } from 'node:readline';
 
 /**
- * @typedef {{stream: string, type: string, data?: {keyless?: boolean, effect?: string, void_at?: string}}} LedgerEvent
- * @typedef {{state: string, keyless?: boolean, fenced?: boolean}} Op
+ * @typedef {{attempt?: number, keyless?: boolean, effect?: string, void_at?: string, cause?: string, ends?: string}} Data
+ * @typedef {{stream: string, type: string, data?: Data}} LedgerEvent
+ * @typedef {{state: string, attempt?: number, keyless?: boolean, fenced?: boolean, obstacle?: Data}} Op
  */
 
 /**
@@ -22,7 +23,7 @@ function next(op, { type, data }) {
   if (!data || op.state === 'corrupt') return { ...op, state: 'corrupt' }; // the service can't read the event
 
   switch (type) {
-    case 'OpStarted': return { state: 'started', keyless: data.keyless };
+    case 'OpStarted': return { state: 'started', attempt: data.attempt, keyless: data.keyless };
     case 'OpLaunching': return { ...op, state: 'launching' };
     case 'OpTaskRunning': return { ...op, state: 'task-running' };
     case 'OpFenced': return { ...op, fenced: Boolean(data.void_at) };
@@ -37,12 +38,20 @@ function next(op, { type, data }) {
 /** @type {Map<string, Op>} by nonce */
 const ops = new Map();
 
-/** @param {(op: Op) => boolean | undefined} isListed */
-const list = isListed => Object.fromEntries([...ops].filter(([, op]) => isListed(op)).map(([nonce, op]) => [nonce, op.state]));
+/**
+ * @param {(op: Op) => boolean | undefined} isListed
+ * @param {(op: Op) => string | undefined} [value]
+ */
+const list = (isListed, value = op => op.state) =>
+  Object.fromEntries([...ops].filter(([, op]) => isListed(op)).map(([nonce, op]) => [nonce, value(op)]));
+
+/** @param {Op} op */
+const isInFlight = op => ['started', 'launching', 'task-running'].includes(op.state);
 
 const views = () => ({
   applied: list(op => !op.keyless && ['succeeded', 'failed', 'voided', 'corrupt'].includes(op.state)),
-  ops: list(op => ['started', 'launching', 'task-running', 'corrupt'].includes(op.state)),
+  ops: list(op => isInFlight(op) || op.state === 'corrupt'),
+  needs_people: list(op => isInFlight(op) && ['people', 'after-repair'].includes(op.obstacle?.ends ?? ''), op => op.obstacle?.cause),
   fenced: Object.keys(list(op => op.state === 'failed-clean' && op.fenced)),
 });
 
@@ -55,6 +64,10 @@ for await (const line of createInterface({ input: process.stdin })) {
   if (event.stream?.startsWith('op-')) {
     const nonce = event.stream.slice('op-'.length);
     ops.set(nonce, next(ops.get(nonce) ?? { state: 'absent' }, event));
+  }
+  if (event.stream?.startsWith('obstacles-') && event.data?.attempt) { // a request's obstacles have no attempt
+    const op = ops.get(event.data.nonce);
+    if (op && op.attempt === event.data.attempt) op.obstacle = event.data;
   }
   if (caughtUp) console.log(JSON.stringify(views()));
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
@@ -219,6 +220,9 @@ func (s *situation) evidence() string {
 // Lines returns the advice as text, without the evidence. The command has a line of its own, so that people can copy it.
 func (a *Advice) Lines() []string {
 	lines := []string{"Why: " + a.Why + ".", a.Outlook}
+	if !a.Since.IsZero() {
+		lines = append(lines, "The leader has said so since "+a.Since.UTC().Format(time.RFC3339)+".")
+	}
 	if a.Next == "" {
 		return append(lines, "You don't need to do anything.")
 	}

@@ -106,11 +106,12 @@ func TestClientAndTailHaveTheDocument(t *testing.T) {
 // coreViews are the applied keys and the recovery queue, as the example prints them.
 type coreViews struct {
 	Applied, Ops map[string]string
+	NeedsPeople  map[string]string `json:"needs_people"`
 	Fenced       []string
 }
 
 func (o office) coreViews() coreViews {
-	v := coreViews{Applied: map[string]string{}, Ops: map[string]string{}, Fenced: []string{}}
+	v := coreViews{Applied: map[string]string{}, Ops: map[string]string{}, NeedsPeople: map[string]string{}, Fenced: []string{}}
 	for _, spent := range get[ops.AppliedList](o.World, "/v1/applied").Nonces {
 		v.Applied[spent.Nonce] = spent.State
 	}
@@ -118,6 +119,9 @@ func (o office) coreViews() coreViews {
 	queue := get[ops.Recovery](o.World, "/v1/recovery")
 	for _, item := range queue.Ops {
 		v.Ops[item.Nonce] = item.State
+		if item.Advice.NeedsPeople() {
+			v.NeedsPeople[item.Nonce] = string(item.Advice.Cause)
+		}
 	}
 	for _, guest := range queue.Fenced {
 		v.Fenced = append(v.Fenced, guest.Nonce)
@@ -138,7 +142,7 @@ func TestExampleRebuildsTheCoreViewsFromTheStream(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
 		o.addGuests(110, 111, 112, 113, 114, 200)
-		live := o.subscribe("streams=op-")
+		live := o.subscribe("streams=op-,obstacles-")
 		// note also checks that the scene has reached the state that its name says.
 		note := func(name string, applied, inFlight, fenced int) {
 			clocktest.Pass(5 * time.Second)
@@ -180,6 +184,9 @@ func TestExampleRebuildsTheCoreViewsFromTheStream(t *testing.T) {
 
 		done, unknown := o.loseTask(113), o.loseTask(114)
 		note("unknown outcomes", 2, 2, 0)
+		if need := o.coreViews().NeedsPeople; len(need) != 2 {
+			t.Errorf("got %v, want both ops to need people", need)
+		}
 		o.settle(done, signedop.VerdictSucceeded, op.EffectDone)
 		o.settle(unknown, signedop.VerdictFailed, op.EffectUnknown)
 		note("settlements", 4, 0, 0)

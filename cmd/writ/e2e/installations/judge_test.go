@@ -48,6 +48,7 @@ type knowledge struct {
 
 	seenOrders  map[string]*seenOrder // by nonce
 	acceptances []acceptance
+	unrecorded  map[string]time.Time // since when the record has lacked the leader's advice
 
 	// What writ said at the last look.
 	lookedAt    time.Time
@@ -261,6 +262,7 @@ func (w *world) look() {
 	if w.leads {
 		w.judgePolicy()
 		w.readOrders()
+		w.judgeSubscriber()
 	}
 	if w.leads && w.calm > noticing { // by now, writ has loaded its file and checked its ledger
 		w.loadable, w.isOldCopy, w.mayHalt = nil, false, false

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
 // This file replaces what only a running service has. The embedded engine and host are nil: their other methods are only called
@@ -18,14 +19,30 @@ import (
 type idleEngine struct {
 	*engine.Engine
 	store *store
+	// doubts returns the recovery queue; nil if the leader has recorded no advice, which saves building that view.
+	doubts func() *recoveryqueue.Queue
 }
 
 func (idleEngine) Leadership() engine.LeadershipStatus { return engine.LeadershipStatus{} }
-func (idleEngine) Unresolved() []job.Answer            { return nil }
 func (idleEngine) Waiting() map[op.Nonce]string        { return nil }
-func (idleEngine) Advise(*op.Op) *job.Advice           { return nil }
 func (idleEngine) Blocker(op.Target) op.Nonce          { return "" }
 func (idleEngine) Suspended() error                    { return nil }
+
+func (e idleEngine) Unresolved() []job.Answer {
+	if e.doubts == nil {
+		return nil
+	}
+
+	items, _ := e.doubts().List(context.Background()) // GET /v1/recovery reads the same view, and reports the error
+	return recoveryqueue.Undecided(items)
+}
+
+func (e idleEngine) Advise(o *op.Op) *job.Advice {
+	if e.doubts == nil {
+		return nil
+	}
+	return e.doubts().Advice(context.Background(), o, errReadOnly.Error())
+}
 
 func (idleEngine) Ready() <-chan struct{} {
 	ready := make(chan struct{})

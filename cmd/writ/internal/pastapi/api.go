@@ -88,6 +88,13 @@ func (l *Ledger) assemble(ctx context.Context) error {
 		orders = standing.NewBook(l.store, then)
 		keys   = keyuse.NewReader(l.store)
 	)
+	if l.hasAdvice {
+		idle.doubts = func() *recoveryqueue.Queue {
+			_ = inFlight.build()
+			return recoveryqueue.New(inFlight.data)
+		}
+	}
+
 	l.prepare = map[string][]func() error{
 		"ops": {statuses.build, asked.build}, "orders": {statuses.build, asked.build}, "requests": {asked.build}, "refusals": {refused.build},
 		"applied": {applied.build}, "recovery": {inFlight.build}, "activity": {statuses.build, asked.build}, "stories": {stories.build},

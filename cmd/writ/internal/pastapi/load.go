@@ -99,6 +99,7 @@ func (l *loader) add(e *eventstore.Recorded) error {
 		l.gateways.Observe(e)
 		l.Moment = Moment{Position: e.Position, Time: at.UTC()}
 		l.hasResidue = l.hasResidue || (e.Type == op.TypeSucceeded && bytes.Contains(e.Data, []byte(`"residue"`)))
+		l.hasAdvice = l.hasAdvice || (e.Type == journal.TypeObstacleFound && bytes.Contains(e.Data, []byte(`"ends"`)))
 		l.hasLateCalls = l.hasLateCalls || e.Type == op.TypeContested
 		if e.Type == op.TypeTookOver {
 			l.agent = strings.TrimPrefix(string(e.Stream), op.AgentStream(""))

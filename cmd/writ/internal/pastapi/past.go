@@ -36,6 +36,7 @@ type Ledger struct {
 	dir          string // for temporary files
 	agent        string // that took over last
 	hasLateCalls bool
+	hasAdvice    bool // an op has needed people
 	hasResidue   bool // an op may have left disks behind
 	gateways     instances.Gateways
 	store        *store

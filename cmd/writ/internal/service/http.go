@@ -168,7 +168,7 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 	}
 
 	return httpapi.Config{
-		Engine: keepingEngine{s.promptEngine(), s.Desk, s.views.opsInFlight},
+		Engine: keepingEngine{s.promptEngine(), s.Desk},
 		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Forks: s.forks, Queue: s.views.opsInFlight, QueueLag: s.views.of(&recoveryqueue.Queue{}).Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),

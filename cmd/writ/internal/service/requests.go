@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/guests"
-	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
 )
 
@@ -79,13 +78,11 @@ func (d deskService) Witness(ctx context.Context, stream string, revision uint64
 	return d.service.vetoes.witness(ctx, stream, revision)
 }
 
-// A keepingEngine voids through the request desk, so that voiding a request also keeps its guest. At a standby, it
-// takes the ops with an unknown outcome from the ledger.
+// A keepingEngine voids through the request desk, so that voiding a request also keeps its guest.
 type keepingEngine struct {
 	promptEngine
 
-	desk     *request.Desk
-	inFlight *recoveryqueue.Queue
+	desk *request.Desk
 }
 
 func (e keepingEngine) Void(ctx context.Context, n op.Nonce, no op.No) job.Answer {

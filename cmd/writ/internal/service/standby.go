@@ -1,11 +1,13 @@
 package service
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
@@ -28,14 +30,26 @@ func (p sharedPolicy) Current(ctx context.Context) (*gate.Policy, error) {
 }
 
 // Unresolved returns the ops whose outcome is unknown.
-func (e keepingEngine) Unresolved() []job.Answer {
+func (e promptEngine) Unresolved() []job.Answer {
 	lead := e.Leadership()
 	if lead.Leads || lead.Leader == "" {
 		return e.Engine.Unresolved()
 	}
-	items, err := e.inFlight.List(context.Background()) // a local view
+
+	items, err := e.views.opsInFlight.List(context.Background()) // a local view
 	if err != nil {
 		return nil // GET /v1/recovery and writ status read the same view, and report the error
 	}
-	return recoveryqueue.Unanswered(items, clock.System{}.Now(), lead.DescribeLeader())
+	return append(recoveryqueue.Undecided(items), recoveryqueue.Unanswered(items, clock.System{}.Now(), lead.DescribeLeader())...)
+}
+
+// Advise explains an op in flight.
+func (e promptEngine) Advise(o *op.Op) *job.Advice {
+	own := e.Engine.Advise(o)
+	if own.Cause != job.CauseStandby {
+		return own
+	}
+
+	recorded := e.views.opsInFlight.Advice(context.Background(), o, own.Option(op.EffectUnknown).Refusal) // a local view
+	return cmp.Or(recorded, own)
 }

@@ -181,6 +181,7 @@ func orderStatusText(w io.Writer, s *request.Status) {
 	row("since", console.Time(s.WaitingSince), !s.WaitingSince.IsZero())
 	if a := s.Advice; a != nil {
 		row("why", a.Why+". "+a.Outlook, true)
+		row("known since", console.Time(a.Since), !a.Since.IsZero())
 		row("next", a.Next, true)
 		row("to settle", a.Command, true)
 		row("answers", strings.Join(a.Possible(), ", "), a.NeedsPeople())

@@ -112,7 +112,7 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 			stuck++
 		}
 
-		ends, why := "-", "waiting for "+console.Plain(it.WaitsFor) // an earlier state of the ledger has no advice
+		ends, why := "-", "waiting for "+console.Plain(it.WaitsFor) // an earlier state of the ledger may have no advice
 		if it.Advice != nil {
 			ends, why = cmp.Or(endings[it.Advice.Ends], string(it.Advice.Ends)), it.Advice.Why
 		}

@@ -108,7 +108,7 @@ func adviceText(w io.Writer, it ops.RecoveryItem) {
 	lines := []string{fmt.Sprintf("Op %s: %s", op.Nonce(it.Nonce).Short(), whatText(it))}
 	if it.Advice != nil {
 		lines = append(lines, it.Advice.Lines()...)
-	} else { // an earlier state of the ledger has none
+	} else { // an earlier state of the ledger may have none
 		lines = append(lines, "Waiting for "+console.Plain(it.WaitsFor)+". Look at:")
 		for _, look := range it.Look {
 			lines = append(lines, "  - "+console.Plain(look))
