@@ -27,7 +27,7 @@ func (d *Desk) isGuestGone(ctx context.Context, s Status) bool {
 	hasDestroyed := s.Class == op.GuestDestroy && s.Outcome == OutcomeSucceeded
 	endedInBin := s.Guest == bin.StateGone && !s.RecycledAt.IsZero() // outside the recycle bin, a wait can end with another op
 	switch {
-	case hasDestroyed, endedInBin, s.Outcome == OutcomeVanished, s.KeepCameTooLate():
+	case hasDestroyed, endedInBin, s.Outcome == OutcomeVanished:
 		return true
 	case s.Guest.Active() && s.Guest != "": // the keeper is watching the guest, and the keep must not wait for the host
 		return false

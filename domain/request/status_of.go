@@ -330,8 +330,11 @@ func (in *Streams) endByWait(s *Status) bool {
 	case void.VoidedBy == bin.ByStop: // its wait ends with an automatic keep, but no one has chosen that
 		s.end(OutcomeCanceled, at, void.Reason)
 	case s.GuestKept() || beingKept || g.Cause == bin.KeptByPerson: // a stranded guest's order was void before its keep
-		k := in.keep()
-		s.end(OutcomeKept, k.At, k.Reason)
+		k, how := in.keep(), OutcomeKept
+		if s.Guest == bin.StateGone { // a keep goes on record before writ looks at the host
+			how = OutcomeVanished
+		}
+		s.end(how, k.At, k.Reason)
 		s.EndedBy = bin.CallerOrNone(k.By)
 	case g.State == bin.StateGone:
 		s.end(OutcomeVanished, g.At, g.Name()+" was destroyed outside writ, or by another operation")

@@ -212,6 +212,12 @@ func TestStatusTable(t *testing.T) {
 			s.passHours(27)
 			s.row("noticed", r)
 		}},
+		{"a keep of a guest that is gone", inBinWorld, func(s statusStory) {
+			r := s.recycle()
+			s.host.Change(105, func(g *op.Observed) { g.Found = false })
+			_, _ = s.desk.Keep(s.t.Context(), desk, guest105, "we need it") // it says that the guest is gone
+			s.row("too late", r)
+		}},
 		{"a half-done destroy", inBinWorld, func(s statusStory) {
 			r := s.recycle()
 			s.destroyFails(op.EffectPartial, false)

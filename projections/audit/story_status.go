@@ -13,7 +13,7 @@ import (
 // endWord returns the status of a story's order that has ended without running, such as "declined".
 func (t *storyWriter) endWord(events []eventstore.Recorded) string {
 	if s := request.StatusOf(t.foldOrder(events), nil, time.Time{}); s.IsOver() && !s.HasBegun() {
-		return s.ShownWord()
+		return s.Word()
 	}
 	return string(request.PhaseEnded)
 }

@@ -55,7 +55,7 @@ func (r *OpRequest) Word() string {
 	case s.HasBegun(): // under another writ
 		return string(request.PhaseEnded)
 	default:
-		return s.ShownWord()
+		return s.Word()
 	}
 }
 

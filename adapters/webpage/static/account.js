@@ -118,11 +118,11 @@ const recycling = {
  * kindOf returns a status in one word. That is its outcome or phase, or else unknown, blocked or too-late.
  * @param {Status} status
  */
-function kindOf({ phase = 'ended', outcome, effect, failure, guest, waits_for: need, may_have_run: mayHaveRun }) {
+function kindOf({ phase = 'ended', outcome, effect, failure, ended_by: by, waits_for: need, may_have_run: mayHaveRun }) {
   if (mayHaveRun || need === 'settlement' || effect === 'unknown') return 'unknown';
   if (outcome === 'failed' && failure?.recalled) return 'ended';
   if (outcome === 'failed' && failure?.differed) return 'blocked';
-  if (outcome === 'kept' && guest === 'gone') return 'too-late';
+  if (outcome === 'vanished' && by) return 'too-late';
   return outcome ?? phase;
 }
 
@@ -145,7 +145,7 @@ function outcomeOf(status, subject) {
     case 'kept':
       return told(`${sentence(target)} was kept`, 'Kept', 'kept', 'safe');
     case 'too-late':
-      return told(`${status.ended_by ?? 'writ'} tried to keep ${target}, but it was gone`, 'Gone', 'withdrawn');
+      return told(`${status.ended_by} tried to keep ${target}, but it was gone`, 'Gone', 'withdrawn');
     case 'preparing': case 'waiting':
       return told(status.failure ? `${what} was not ${how} yet` : `${what} will be ${how}`, 'Waiting', 'running');
     case 'running':

@@ -126,7 +126,7 @@ func (t *Task) endCanceled(in *request.Streams, s request.Status) {
 // endDeclined is for a cancellation by people or by writ. The client can't ask again for a while.
 func (t *Task) endDeclined(in *request.Streams, s request.Status) {
 	at, why := endTime(in, s), s.Why
-	if s.Outcome == request.OutcomeKept {
+	if s.Outcome == request.OutcomeKept || s.KeepCameTooLate() {
 		why = reasonOfKeep(why)
 	}
 

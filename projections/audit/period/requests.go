@@ -102,10 +102,18 @@ func (p *replay) withdrawn(n op.Nonce, e request.Withdrawn) {
 	if s.Outcome == request.OutcomeKept || s.Outcome == request.OutcomeDeclined {
 		fate = strings.ToUpper(s.Word()[:1]) + s.Word()[1:]
 	}
+	said := fmt.Sprintf("%s by %s: “%s”.", fate, audit.SafeLine(e.By), text(e.Reason))
+	if s.KeepCameTooLate() {
+		said += onlyTriedToKeep
+	}
+
 	p.declinedTimelines = append(p.declinedTimelines, a.streams.Timeline())
 	p.declined[short(n)] = len(p.Declined)
-	p.Declined = append(p.Declined, a.note(e.At, fmt.Sprintf("%s by %s: “%s”.", fate, audit.SafeLine(e.By), text(e.Reason))))
+	p.Declined = append(p.Declined, a.note(e.At, said))
 }
+
+// onlyTriedToKeep follows the note of a keep whose guest was gone. The record can show that before or after the request's end.
+const onlyTriedToKeep = " That only tried to keep the guest, and didn't save it."
 
 // note describes a request, and adds what became of it.
 func (a *asked) note(at time.Time, fate string) Note {

@@ -52,7 +52,7 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 		p.addNo(w.newest.Keep(keep))
 	}
 	if i, isListed := p.declined[short(w.guest.Request)]; isListed && rec.Type == bin.TypeVanished && w.guest.Left == nil {
-		p.Declined[i].Text += " That only tried to keep the guest, and didn't save it."
+		p.Declined[i].Text += onlyTriedToKeep
 	}
 	if !w.guest.State.Active() {
 		w.orders = nil

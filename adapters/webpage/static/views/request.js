@@ -245,7 +245,7 @@ export async function show(place, [nonce], context) {
   }
 
   async function decline(reason) {
-    const isDeclined = () => ['declined', 'kept'].includes(request.status?.outcome);
+    const isDeclined = () => ['declined', 'kept', 'vanished'].includes(request.status?.outcome);
     const isAnswered = await act('Declining…', async () => {
       const insist = insisting(warning => {
         state.said = warning;

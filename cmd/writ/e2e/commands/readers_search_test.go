@@ -197,16 +197,21 @@ func TestReadersSayThatAKeepOfAVanishedGuestWasOnlyTried(t *testing.T) {
 		}
 		clocktest.Pass(time.Minute)
 
+		for _, line := range []string{"ops --guest 200", "changes --guest 200", "requests ls --state vanished"} {
+			if said := outputOf(o.World, line); !strings.Contains(said, "vanished") || strings.Contains(said, "kept") {
+				t.Errorf("writ %s doesn't list the outcome:\n%s", line, said)
+			}
+		}
 		for _, line := range []string{
-			"ops --guest 200", "changes --guest 200", "status " + id, "ops show " + id, "requests ls --state kept", "requests show " + id,
-			"audit why 200", "audit why 200 --verify", "audit why " + id,
+			"status " + id, "ops show " + id, "requests show " + id, "audit why 200", "audit why 200 --verify", "audit why " + id,
 		} {
 			if said := outputOf(o.World, line); !strings.Contains(said, "tried to keep") || strings.Contains(said, "was kept") {
 				t.Errorf("writ %s doesn't say that the keep was only tried:\n%s", line, said)
 			}
 		}
-		if got := get[ops.OpList](o.World, "/v1/ops?id="+id).Ops[0].Status.Outcome; got != request.OutcomeKept {
-			t.Errorf("programs get the outcome %s", got)
+		s := get[ops.OpList](o.World, "/v1/ops?id="+id).Ops[0].Status
+		if s.Outcome != request.OutcomeVanished || s.EndedBy == "" || s.Why != "in use" || s.KeptBy != "" {
+			t.Errorf("programs get %+v, want vanished, with the keep's caller and reason", s)
 		}
 	})
 }

@@ -69,7 +69,7 @@ test('each outcome of an order has its words', () => {
     [destroy, ended('declined', { ended_by: 'bob', why: 'Wrong machine' }), 'Destroy web-3: the request was declined', 'Declined', 'bob declined it: “Wrong machine”.'],
     [destroy, ended('declined', { ...standing, ended_by: 'bob', why: 'no reason given' }), 'Destroy web-3: the request was declined', 'Declined', 'bob declined it.'],
     [destroy, ended('kept'), 'web-3 was kept', 'Kept', ''],
-    [destroy, ended('kept', { guest: 'gone', ended_by: 'bob' }), 'bob tried to keep web-3, but it was gone', 'Gone', 'bob tried to keep it.'],
+    [destroy, ended('vanished', { guest: 'gone', ended_by: 'bob' }), 'bob tried to keep web-3, but it was gone', 'Gone', 'bob tried to keep it.'],
     [destroy, ended('replaced'), 'Destroy web-3: the request was replaced', 'Replaced', ''],
     [destroy, { phase: 'stranded' }, 'Destroy web-3: the request can’t run any more', 'Stranded', ''],
     [{ ...vm, class: 'guest-set-aside' }, ended('succeeded'), 'web-3 was put into the recycle bin', 'Recycle bin', ''],

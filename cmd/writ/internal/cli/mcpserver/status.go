@@ -41,8 +41,6 @@ func statusOf(r requests.OpRequest) string {
 	switch {
 	case s.MayHaveRun:
 		return guest + mayHaveRun
-	case s.KeepCameTooLate():
-		return "The request has ended: " + request.TriedToKeep("a caller", "") + "."
 	case s.Phase == request.PhaseEnded:
 		return guest + "The request has ended: " + s.Word() + "."
 	case s.Phase == request.PhaseStranded:

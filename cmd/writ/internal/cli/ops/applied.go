@@ -197,7 +197,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		if n.Corrupt != "" {
 			state = "corrupt"
 		} else if n.Status != nil {
-			state = n.Status.ShownWord() + unclearEffect(n.Status.Effect) + apiclient.DoubtText(n.Status)
+			state = n.Status.Word() + unclearEffect(n.Status.Effect) + apiclient.DoubtText(n.Status)
 		}
 
 		class, target := "-", "-" // of a writ that was voided before the service saw it

@@ -255,7 +255,7 @@ func activityRow(item ops.ActivityItem) string {
 
 		outcome := o.Outcome
 		if o.Status != nil && !o.Status.HasBegun() {
-			outcome = o.Status.ShownWord()
+			outcome = o.Status.Word()
 		}
 		who := ops.ShownRequester(o.Origin, o.RequestedBy, o.AskedBy, o.Reason)
 		if o.State == "voided" {

@@ -241,7 +241,7 @@ func listTable(w io.Writer, items []ops.OpItem, inFlight bool, now time.Time) {
 		case o.Corrupt != "":
 			state = "corrupt"
 		case o.Status != nil && slices.Contains(ops.StatusWords(), o.Status.Word()):
-			state, o.Detail = o.Status.ShownWord(), o.Status.Why
+			state, o.Detail = o.Status.Word(), o.Status.Why
 		case o.Status != nil && o.Status.MayHaveRun: // its effect on record proves nothing
 		case o.State == "failed":
 			state += ", effect " + o.Effect

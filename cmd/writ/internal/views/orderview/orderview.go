@@ -56,7 +56,7 @@ func New(ledger journal.Ledger) View { return View{ledger} }
 func (View) Name() string { return "orders" }
 
 // Format implements [projections.Projection]. Raise it whenever request.StatusOf describes an ended order differently.
-func (View) Format() int { return 8 }
+func (View) Format() int { return 9 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
