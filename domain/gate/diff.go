@@ -14,7 +14,7 @@ import (
 // Diff describes in sentences how a policy differs from the one before. It returns at least one. New keys come first,
 // because long notices get shortened. Neither policy has to be valid.
 func Diff(before, after PolicyDocument) (sentences []string) {
-	for _, e := range editsOf(before, after) {
+	for _, e := range editsForPeople(before, after) {
 		sentences = append(sentences, e.text)
 	}
 	return append(sentences, fallbacks(before, after)...)
@@ -30,7 +30,7 @@ type Change struct {
 // Changes is Diff, and also says which changes make the policy weaker.
 func Changes(before, after PolicyDocument) (all []Change) {
 	weaker := after.IsWeakerThan(before)
-	for _, e := range editsOf(before, after) {
+	for _, e := range editsForPeople(before, after) {
 		all = append(all, Change{e.text, weaker && e.appliedTo(before).IsWeakerThan(before)})
 	}
 	for _, sentence := range fallbacks(before, after) {
@@ -39,6 +39,42 @@ func Changes(before, after PolicyDocument) (all []Change) {
 	if weaker && !slices.ContainsFunc(all, func(c Change) bool { return c.Weaker }) { // they only gain together
 		for i := range all {
 			all[i].Weaker = true
+		}
+	}
+	return all
+}
+
+// editsForPeople is editsOf without the loss of a rule that was only widened. The rules for loading a policy count every edit.
+func editsForPeople(before, after PolicyDocument) []edit {
+	var noLosses []string
+	for name := range before.Roles {
+		for _, rule := range widenedRules(before, name, after.Roles[name].Allow) {
+			noLosses = append(noLosses, "The role "+name+noLongerApproves+rule+".")
+		}
+	}
+	return slices.DeleteFunc(editsOf(before, after), func(e edit) bool { return slices.Contains(noLosses, e.text) })
+}
+
+const noLongerApproves = " can no longer approve "
+
+// widenedRules describes those rules of a role whose powers it provably still has with other rules.
+func widenedRules(before PolicyDocument, name string, rules []Rule) (all []string) {
+	role := before.Roles[name]
+	sentences := role.Powers()
+	if isSubset(Role{Allow: rules}.Powers(), sentences) {
+		return nil // without a new rule, no other sentence would say that the role has changed
+	}
+
+	after := before.withOwnMaps()
+	role.Allow = rules
+	after.Roles[name] = role
+
+	ofRole := func(p power) bool { return p.role == name && p.class != "" }
+	had, has := before.powers(always).where(ofRole), after.powers(always).where(ofRole)
+	for i := range before.Roles[name].Allow {
+		ofRule := had.where(func(p power) bool { return p.rule == i }).usable() // an invalid rule may have none
+		if len(ofRule) > 0 && every(ofRule, has.include) {
+			all = append(all, sentences[i])
 		}
 	}
 	return all
@@ -229,7 +265,7 @@ func (d *diff) role(name string, was, is Role) {
 		}
 		return set(func(r *Role) { r.Resolve, r.Unfreeze = is.Resolve, is.Unfreeze })
 	}
-	d.list(allow, was.Powers(), is.Powers(), "The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
+	d.list(allow, was.Powers(), is.Powers(), "The role "+inFormat+" can now approve %s.", "The role "+inFormat+noLongerApproves+"%s.")
 
 	d.value(set(func(r *Role) { r.MaxLifetime = is.MaxLifetime }),
 		"The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)

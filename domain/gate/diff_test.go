@@ -91,6 +91,29 @@ func TestDiffDescribesChanges(t *testing.T) {
 	}
 }
 
+func TestDiffOnlyTellsARealLossOfARule(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*gate.Rule)
+		loses  bool
+	}{
+		"also standing orders": {func(r *gate.Rule) { r.StandingUndo = true }, false},
+		"more guests":          {func(r *gate.Rule) { r.On.VMIDs = []string{"100-299"} }, false},
+		"another class":        {func(r *gate.Rule) { r.Classes = append(r.Classes, op.GuestStop) }, false},
+		"fewer guests":         {func(r *gate.Rule) { r.On.VMIDs = []string{"100-198"} }, true},
+		"a longer wait":        {func(r *gate.Rule) { r.Undo = "15d" }, true},
+		"a gain and a loss":    {func(r *gate.Rule) { r.StandingUndo, r.On.Pools = true, nil }, true},
+		"a stricter backup":    {func(r *gate.Rule) { r.Backup = gate.BackupVerified }, true},
+	} {
+		after := fullPolicy()
+		c.change(&after.Roles["operator"].Allow[0])
+
+		said := strings.Join(gate.Diff(fullPolicy(), after), "\n")
+		if strings.Contains(said, "can no longer approve") != c.loses || !strings.Contains(said, "can now approve") {
+			t.Errorf("%s: got\n%s", name, said)
+		}
+	}
+}
+
 // A member that Diff doesn't know could be changed without an announcement.
 func TestDiffKnowsEveryMember(t *testing.T) {
 	after, members := fullPolicy(), 0
