@@ -26,6 +26,11 @@ func (s *story) requestSeeing(days ...int) {
 		plan.Remains = append(plan.Remains, op.PlanItem{Kind: op.PlanBackup, Name: backupOn(day)})
 	}
 
+	s.requestWith(plan)
+}
+
+func (s *story) requestWith(plan op.Plan) {
+	s.t.Helper()
 	payload, err := s.doc.Encode()
 	if err != nil {
 		s.t.Fatal(err)
@@ -104,4 +109,28 @@ func TestOneDeletionDoesNotCoverOtherCopiesOfBackup(t *testing.T) {
 	r.deletionOf(1).done()
 
 	handIn(t, r.memory, period.Scope{VMID: 105}).wantFates(t, "01 by operation", "01 no deletion", "02 no deletion", "02 by operation")
+}
+
+func TestRecordListsOlderBackupsThatALaterRequestSaw(t *testing.T) {
+	r := newRecord(t)
+	r.load(everyClass())
+	before := r.now.Add(-time.Hour)
+	r.story("destroy", 105).done() // a signed file records no backups
+
+	r.now = r.now.Add(2 * time.Hour)
+	until := r.now
+	r.now = r.now.Add(time.Hour)
+	next := r.story("the next guest's destroy", 105)
+	next.requestWith(op.Plan{Class: op.GuestDestroy, Remains: []op.PlanItem{
+		{Kind: op.PlanOtherBackup, Name: backupOn(1), Time: before.Unix()},
+		{Kind: op.PlanOtherBackup, Name: backupOn(2), Time: until.Unix()}, // of a guest in between
+	}})
+	next.done()
+
+	for _, scope := range []period.Scope{{VMID: 105}, {VMID: 105, Until: until}} {
+		handIn(t, r.memory, scope).wantFates(t, "01 no deletion on record. It is older than a destroy, and its owner is unknown")
+	}
+	if page := handIn(t, r.memory, period.Scope{VMID: 105}).text; !strings.Contains(page, "writ saw no backup of this guest") {
+		t.Errorf("the record denies the backups that writ saw:\n%s", page)
+	}
 }

@@ -20,6 +20,8 @@ type Backups struct {
 	Listed []string // by the plan, newest first
 	// Whole reports whether the plan is on record, and has no gaps.
 	Whole bool
+	// HasOthers reports whether the plan has listed backups of other guests with the VMID.
+	HasOthers bool
 	// SeenAt is when the plan's request was made.
 	SeenAt time.Time
 	// Checked is the backup that the policy demanded, as seen right before the launch.
@@ -34,8 +36,17 @@ func backupsOf(e request.Made) Backups {
 		if item.Kind == op.PlanBackup {
 			b.Listed = append(b.Listed, audit.SafeLine(item.Name))
 		}
+		b.HasOthers = b.HasOthers || item.Kind == op.PlanOtherBackup
 	}
 	return b
+}
+
+// none says what a whole plan without the guest's backups shows.
+func (b *Backups) none() string {
+	if b.HasOthers {
+		return "no backup of this guest"
+	}
+	return "no backup"
 }
 
 // names lists at most so many backups.
@@ -52,7 +63,7 @@ func (b *Backups) cell() string {
 	text := b.names(len(b.Listed))
 	switch {
 	case text == "" && b.Whole:
-		text = "the plan listed no backup"
+		text = "the plan listed " + b.none()
 	case text == "" && b.Checked == "":
 		text = "backups not recorded"
 	case text != "" && !b.Whole:
@@ -82,7 +93,7 @@ func (row *Operation) BackupsText() string {
 		said = append(said, fmt.Sprintf("On %s, writ saw %s, but it may have missed others. Later ones aren't on record.",
 			when(b.SeenAt), b.names(backupsInRow)))
 	case b.Whole:
-		said = append(said, fmt.Sprintf("On %s, writ saw no backup. Later ones aren't on record.", when(b.SeenAt)))
+		said = append(said, fmt.Sprintf("On %s, writ saw %s. Later ones aren't on record.", when(b.SeenAt), b.none()))
 	default:
 		said = append(said, "The record doesn't show which backups exist.")
 	}
@@ -99,14 +110,52 @@ type Backup struct {
 	SeenAt    time.Time // when writ last saw it; zero if only its deletion is on record
 	DeletedAt time.Time
 	DeletedBy string // in words; empty if no deletion is on record
+	// OwnerUnknown means that only a request after a destroy has seen it, and didn't compare it with the destroyed guest.
+	OwnerUnknown bool
 }
 
 // Fate says what the record shows about the backup.
 func (b Backup) Fate() string {
-	if b.DeletedBy == "" {
-		return "Last seen on " + when(b.SeenAt) + ", with no deletion on record."
+	owner := ""
+	if b.OwnerUnknown {
+		owner = " It is older than a destroy, and its owner is unknown."
 	}
-	return fmt.Sprintf("Deleted on %s %s.", when(b.DeletedAt), b.DeletedBy)
+
+	if b.DeletedBy == "" {
+		return "Last seen on " + when(b.SeenAt) + ", with no deletion on record." + owner
+	}
+	return fmt.Sprintf("Deleted on %s %s.%s", when(b.DeletedAt), b.DeletedBy, owner)
+}
+
+// A sighting is the last time that a request's plan has listed a backup under the report's VMID.
+type sighting struct{ madeAt, seenAt time.Time }
+
+// noteSightings collects those of a request, whatever becomes of it, and whichever guest it is for.
+func (p *replay) noteSightings(e request.Made) {
+	for _, item := range e.Plan.Remains {
+		isBackup := item.Kind == op.PlanBackup || item.Kind == op.PlanOtherBackup
+		if p.VMID == 0 || !isBackup || item.Time == 0 || VolumeOwner(item.Name) != p.VMID {
+			continue
+		}
+
+		if p.sightings == nil {
+			p.sightings = make(map[string]sighting)
+		}
+		p.sightings[audit.SafeLine(item.Name)] = sighting{madeAt: time.Unix(item.Time, 0), seenAt: e.At}
+	}
+}
+
+// addOlderBackups adds the backups that have outlasted a destroy of the report, but that only a later request has seen. Those that were made
+// after the destroy stay out, because one customer's record must not show the next one's backups.
+func (p *replay) addOlderBackups() {
+	for name, s := range p.sightings {
+		outlasted := slices.ContainsFunc(p.Operations, func(row *Operation) bool {
+			return row.Backups != nil && s.madeAt.Before(row.Attempted) && s.seenAt.After(row.Attempted)
+		})
+		if outlasted && !slices.ContainsFunc(p.Backups, func(b Backup) bool { return b.Name == name }) {
+			p.Backups = append(p.Backups, Backup{Name: name, SeenAt: s.seenAt, OwnerUnknown: true})
+		}
+	}
 }
 
 // noteDeletion collects an op's success if it has deleted a backup under the report's VMID. The period doesn't matter, because the page
@@ -157,6 +206,8 @@ func (p *replay) listBackups() {
 			}
 		}
 	}
+
+	p.addOlderBackups()
 
 	for _, deletion := range p.deletions {
 		i := slices.IndexFunc(p.Backups, func(b Backup) bool {

@@ -114,6 +114,7 @@ type replay struct {
 	goneAt     map[string]time.Time      // of each order's guest
 	declined   map[string]int            // the index in Declined of each order
 	deletions  []Backup                  // under the report's VMID, at any time
+	sightings  map[string]sighting       // the same, by the backup's name
 	keys       keys
 	newest     gate.Loaded
 	policy     *gate.Policy // newest, compiled; nil if it is invalid

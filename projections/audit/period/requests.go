@@ -40,6 +40,7 @@ func (p *replay) requestEvent(rec *eventstore.Recorded) {
 
 	if made, ok := event.(*request.Made); ok {
 		p.requests[n] = p.requestMade(*made)
+		p.noteSightings(*made)
 		delete(p.calls, n)
 	}
 	if a := p.requests[n]; a != nil {
