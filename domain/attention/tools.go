@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
@@ -38,6 +40,36 @@ func OfDroppedCalls(byClient map[string][]time.Time, now time.Time) (all []Entry
 			Text: fmt.Sprintf("After a restart, writ gave up on %s of %s, most recently at %s. Nothing was deleted for them",
 				text.Count(len(recent), "call", "calls"), name, last.Format(time.RFC3339)),
 			Remedy: "Run the tool again. To see the calls: writ ops ls --all. This entry ends after a day",
+		})
+	}
+	return all
+}
+
+// wrongGuestsShown is how long a refused call is listed. A nightly job that is still refused renews the entry.
+const wrongGuestsShown = 24 * time.Hour
+
+// OfWrongGuests lists the clients whose calls were refused because they meant another guest. The refusal has protected that guest, so it
+// is only advice.
+func OfWrongGuests(refusals []client.Refused, now time.Time) (all []Entry) {
+	byClient := make(map[string][]client.Refused)
+	for _, r := range refusals {
+		if now.Sub(r.At) < wrongGuestsShown {
+			byClient[r.Client] = append(byClient[r.Client], r)
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(byClient)) {
+		var vmids []string
+		for _, r := range byClient[name] {
+			vmids = append(vmids, strconv.Itoa(r.Intent.Target.Guest.VMID))
+		}
+
+		last := slices.MaxFunc(byClient[name], func(a, b client.Refused) int { return a.At.Compare(b.At) })
+		all = append(all, Entry{
+			Kind: Advice, Subject: "other guests of " + name, Notify: Elsewhere,
+			Text: fmt.Sprintf("The gateway refused calls of %s, most recently at %s, because it knows another guest under %s",
+				name, last.At.Format(time.RFC3339), brief(strings.Join(vmids, ", "))),
+			Remedy: "This entry ends after a day. If its last call did mean the present guest: " + client.RequestCommand(last.Intent),
 		})
 	}
 	return all

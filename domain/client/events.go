@@ -86,6 +86,9 @@ type Ordered struct {
 	Needless bool `json:"needless,omitzero"`
 	// Reason is the client's own claim of why it wants this. It is on record so that neither a restart nor a repeat changes it.
 	Reason string `json:"reason,omitzero"`
+	// Unread means that a standing order names the call, but can't cover it, because the client has never read the guest. It only
+	// informs the client.
+	Unread bool `json:"unread,omitzero"`
 }
 
 // Refused says that something destructive was rejected, and for how long the same answer won't be recorded again.

@@ -6,7 +6,8 @@
 //
 // A standing order can cover the guest under a number if the client made it last. If the client made none there, it can cover the
 // first one that the client read, unless it is limited to the client's own guests. People are asked if the client never read the
-// guest, found the number taken, or changed the identity of a guest that it didn't make. A call for any other guest is refused.
+// guest, found the number taken, or changed the identity of a guest that it didn't make. A call for any other guest is refused. Only
+// a standing order that resets pools needs none of this.
 package client
 
 import (

@@ -36,6 +36,13 @@ func (p power) targetsInWords() (object string, conditions []string) {
 		conditions = append(conditions, "if "+they+strings.Join(ifs, ", and "))
 	}
 
+	if p.order != nil && p.class == op.SnapshotRollback {
+		conditions = append(conditions, prefixed("only to snapshot ", orList(p.order.Only.Snapshots))...)
+		if p.order.ResetsPools() {
+			conditions = append(conditions, "even if a guest is new under its number")
+		}
+	}
+
 	var exceptions []string
 	for _, t := range p.except {
 		var all []string

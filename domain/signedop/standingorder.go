@@ -73,7 +73,7 @@ type Only struct {
 	Nodes []string `json:"nodes,omitzero"`
 	// OwnSnapshots restricts deletions to the snapshots that the client made through the gateway.
 	OwnSnapshots bool `json:"own_snapshots,omitzero"`
-	// Snapshots restricts deletions to the snapshots with these names, whoever made them. A final * matches any ending.
+	// Snapshots restricts deletions or rollbacks to the snapshots with these names, whoever made them. A final * matches any ending.
 	Snapshots []string `json:"snapshots,omitzero"`
 }
 
@@ -155,7 +155,7 @@ func (s StandingOrder) Check() error {
 		}
 	}
 
-	return cmp.Or(s.checkRotation(), s.checkTargets(), s.checkKept(), s.checkUndo(), s.checkLimits())
+	return cmp.Or(s.checkSnapshots(), s.checkTargets(), s.checkKept(), s.checkUndo(), s.checkLimits())
 }
 
 func (s StandingOrder) checkTargets() error {

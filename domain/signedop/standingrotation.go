@@ -9,7 +9,22 @@ import (
 )
 
 // IsRotation reports whether the order is for a tool that rotates snapshots: it only lets the client delete some of them.
-func (s StandingOrder) IsRotation() bool { return s.Only.OwnSnapshots || len(s.Only.Snapshots) > 0 }
+func (s StandingOrder) IsRotation() bool {
+	return s.Only.OwnSnapshots || (len(s.Only.Snapshots) > 0 && !s.onlyRollsBack())
+}
+
+func (s StandingOrder) onlyRollsBack() bool {
+	return slices.Equal(s.Classes, []op.Class{op.SnapshotRollback})
+}
+
+// ResetsPools reports whether the order covers whichever guest is in its pools, even if the client knows another guest under that VMID,
+// or none. Its signers have named the exact snapshot and the pool, and no VMID, so a reused VMID can't change what they allowed.
+func (s StandingOrder) ResetsPools() bool {
+	isOpen := func(pattern string) bool { return strings.HasSuffix(pattern, "*") }
+	namesSnapshots := len(s.Only.Snapshots) > 0 && !slices.ContainsFunc(s.Only.Snapshots, isOpen)
+	onlyPools := len(s.On.Pools) > 0 && len(s.On.VMIDs) == 0 && len(s.On.Storages) == 0
+	return s.onlyRollsBack() && namesSnapshots && onlyPools && !s.Only.Own
+}
 
 // AllowsSnapshotName reports whether a name matches Snapshots, or Snapshots is empty. Case matters, as it does on the host.
 func (o Only) AllowsSnapshotName(name string) bool {
@@ -34,13 +49,13 @@ func CheckSnapshotPattern(pattern string) error {
 	return nil
 }
 
-func (s StandingOrder) checkRotation() error {
-	field := "only.snapshots"
-	if s.Only.OwnSnapshots {
-		field = "only.own_snapshots"
-	}
-	if s.IsRotation() && !slices.Equal(s.Classes, []op.Class{op.SnapshotDelete}) {
-		return malformed(field, "it only limits %s: allow other classes in another standing order", op.SnapshotDelete)
+func (s StandingOrder) checkSnapshots() error {
+	switch onlyDeletes := slices.Equal(s.Classes, []op.Class{op.SnapshotDelete}); {
+	case s.Only.OwnSnapshots && !onlyDeletes:
+		return malformed("only.own_snapshots", "it only limits %s: allow other classes in another standing order", op.SnapshotDelete)
+	case len(s.Only.Snapshots) > 0 && !onlyDeletes && !s.onlyRollsBack():
+		return malformed("only.snapshots", "it limits either %s or %s: allow other classes in another standing order",
+			op.SnapshotDelete, op.SnapshotRollback)
 	}
 	return checkList("only.snapshots", s.Only.Snapshots, CheckSnapshotPattern)
 }

@@ -58,6 +58,12 @@ func (s StandingOrder) Renewal(n op.Nonce, notBefore, expiresAt time.Time) Stand
 	return s
 }
 
+// CanHaveUndo reports whether the order's classes allow undo.
+func (s StandingOrder) CanHaveUndo() bool {
+	s.Undo = "1d"
+	return s.checkUndo() == nil
+}
+
 func (s StandingOrder) checkUndo() error {
 	if s.Undo == "" {
 		return nil

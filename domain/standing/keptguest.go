@@ -45,6 +45,29 @@ func (d *Desk) renewableOn(ctx context.Context, client string, vmid int) ([]sign
 	return d.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return o.Client == client && o.IsRenewable() })
 }
 
+// SuspendedByKeep returns all orders that would cover a guest if people hadn't kept it. It includes the orders for a client's own guests,
+// and if the host doesn't answer, those for any pool, name or tag.
+func (d *Desk) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop.StandingOrder, error) {
+	vmid := guest.Guest.VMID
+	orders, err := d.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return !d.liftsKeepOf(ctx, o, vmid) })
+
+	needsFacts := func(o signedop.StandingOrder) bool {
+		return len(slices.Concat(o.On.Pools, o.On.Storages, o.Only.Names, o.Only.Tags, o.Only.Nodes)) > 0
+	}
+	if !slices.ContainsFunc(orders, needsFacts) {
+		return orders, err
+	}
+
+	facts := d.factsBriefly(ctx, guest)
+	isForOthers := func(o signedop.StandingOrder) bool {
+		o.Only.Own, o.Only.OwnSnapshots = false, false // only the client's record shows that
+		inScope := gate.InStandingScope(o, signedop.Document{Class: op.GuestDestroy, Target: guest}, nil, facts)
+		coversBackups := slices.Contains(o.Classes, op.BackupDelete) // those can be on any storage
+		return facts.Found && !inScope && !coversBackups
+	}
+	return slices.DeleteFunc(orders, isForOthers), nil
+}
+
 // ordersOnGuest returns the wanted orders in force that would cover a guest if people hadn't kept it. It doesn't ask the host, so it
 // includes orders that select guests by pools, names or tags.
 func (d *Desk) ordersOnGuest(

@@ -53,12 +53,21 @@ func (d *Desk) Order(ctx context.Context, a ClientOp) (job.Answer, error) {
 	if a.OnlyRotation {
 		orders = slices.DeleteFunc(orders, func(h History) bool { return !h.isRotation() })
 	}
+	if a.OnlyResets {
+		orders = slices.DeleteFunc(orders, func(h History) bool { return h.Made == nil || !h.Order.Unverified().ResetsPools() })
+	}
 	deciders, waits, err := d.decidersOf(ctx, a, orders)
 	switch {
 	case err != nil:
 		return job.Answer{}, err
 	case len(orders) == 0, a.OnlyUndo && !waits:
 		return job.Answer{}, fmt.Errorf("%w for %s", ErrNone, a.Client)
+	}
+
+	// An order for other classes must not hide why the right one doesn't apply, such as a keep that only the other one lifts.
+	lacksClass := func(h History) bool { return !h.hasClass(a.Intent.Class) }
+	if forClass := slices.DeleteFunc(slices.Clone(deciders), lacksClass); len(forClass) > 0 {
+		deciders = forClass
 	}
 
 	var usable []History

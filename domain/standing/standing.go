@@ -65,6 +65,8 @@ type ClientOp struct {
 	OnlyUndo bool
 	// OnlyRotation means that only an order for rotating snapshots may cover the op.
 	OnlyRotation bool
+	// OnlyResets means that only an order that resets pools may cover the op: see [signedop.StandingOrder.ResetsPools].
+	OnlyResets bool
 	// CalledAt is when the client called, if writ is continuing that call later; zero otherwise.
 	CalledAt time.Time
 }

@@ -26,6 +26,11 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, call *opCall) (Task, clien
 	if err != nil {
 		return Task{}, meaning, err
 	}
+	if snapshotAt.IsZero() { // a rotation needs no read
+		if call.doubt, err = d.doubtAbout(ctx, *call); err != nil {
+			return Task{}, meaning, err
+		}
+	}
 
 	// Record calls this again if another event was appended first. Only the last result counts.
 	err = d.cfg.Book.Record(ctx, call.by.Client, func(h *client.History) (client.Event, error) {
@@ -199,7 +204,7 @@ func (d *Desk) decide(call opCall, h *client.History, m client.Meaning, open Tas
 	switch {
 	case open.Order != nil && !retryWouldFail:
 		return decision{}
-	case m.Verdict == client.Wrong:
+	case m.Verdict == client.Wrong && !call.doubt.mayReset:
 		return call.rejectWrongGuest(h, m, now)
 	case call.obstacle != nil:
 		return decision{rejection: call.obstacle} // the host would refuse it, too
@@ -212,7 +217,9 @@ func (d *Desk) decide(call opCall, h *client.History, m client.Meaning, open Tas
 
 	n := op.NonceOf(d.cfg.Service.Random())
 	upid := d.cfg.Service.UPID(call.by, call.in, now, taskSuffix(n))
-	return decision{event: &client.Ordered{Nonce: n, Intent: call.in, Guest: call.guest, Needless: call.needless, UPID: upid, Reason: reason}}
+	return decision{event: &client.Ordered{
+		Nonce: n, Intent: call.in, Guest: call.guest, Needless: call.needless, UPID: upid, Reason: reason, Unread: call.doubt.needsRead,
+	}}
 }
 
 // callerReason returns the reason to record with a call's order. A needless call leads to no op, so its reason is ignored.
@@ -233,16 +240,6 @@ func (call opCall) callerReason() (string, error) {
 		return "", &RefusedError{Field: ReasonField, Why: why}
 	}
 	return reason, nil
-}
-
-// rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.
-func (call opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
-	why := fmt.Sprintf("%s: nothing was done. If you do mean this guest, request it yourself: writ request %d", m.Why, call.guest.VMID)
-	rejected := decision{rejection: refused("%s", why)}
-	if !h.Refuses(call.in, call.guest, now) {
-		rejected.event = &client.Refused{Intent: call.in, Guest: call.guest, Why: why, Until: now.Add(rememberWrong).UTC()}
-	}
-	return rejected
 }
 
 func (d *Desk) taskOfNewOrder(ctx context.Context, ordered *client.Ordered) Task {

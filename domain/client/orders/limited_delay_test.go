@@ -11,7 +11,7 @@ import (
 
 func TestLimitedCallerLearnsWhenItsCallWasGivenUpButNoOtherGuest(t *testing.T) {
 	delay := &client.Delayed{Why: "guest 777: storage 'nas' is not online"}
-	for _, when := range []string{gaveUp + "when its caller stopped waiting", gaveUp + "after 15 minutes", client.GaveUpAfterRestart} {
+	for _, when := range []string{gaveUp + notPolled, gaveUp + "after 15 minutes", client.GaveUpAfterRestart} {
 		in := request.Streams{Op: op.New("", ""), Delays: client.Delays{delay}}
 		ended := request.Status{Phase: request.PhaseEnded, Why: givenUp(when, delay).Error()}
 		got := taskOf(&client.Order{Refused: new(client.Refused)}, &in, ended).WithoutOthers().Exit

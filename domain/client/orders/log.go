@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/client"
@@ -50,7 +51,11 @@ func (d *Desk) stepsLog(ctx context.Context, t Task, reader Reader) (log []strin
 		result, err := d.recycledLog(ctx, r, reader)
 		return append(log, result...), err
 	case t.recycled:
-		return d.recycledLog(ctx, r, reader)
+		log, err = d.recycledLog(ctx, r, reader)
+		if o.Unread && r.StandingOrder == "" && err == nil {
+			log = slices.Insert(log, 1, unreadLine) // some tools only show the first line
+		}
+		return log, err
 	case entersBin(r) && t.Phase != Ended:
 		return nil, nil // recycledLog would replace any line that a tool reads now
 	default:
@@ -89,6 +94,9 @@ func (d *Desk) requestLines(o *client.Order, r request.Request) []string {
 	// Some tools show no line but the first.
 	lines := []string{d.WaitsFor(o.Nonce), whenItRuns(o.Intent) + "; the request expires at " + text.Time(r.ExpiresAt)}
 
+	if o.Unread { // a repeat joins this task, and people who are deciding aren't overruled
+		lines = append(lines, unreadLine+": stop this task, read the guest's configuration, and repeat the call")
+	}
 	if o.Intent.About().MayPass { // tools are used to stops that pass, so the log says why this one doesn't
 		if warning := warningIn(r); warning != "" {
 			lines = append(lines, warning)

@@ -26,6 +26,8 @@ type opCall struct {
 	kept *bin.Keep
 	// held is the wait from which the call would take data; nil if there is none.
 	held *hold
+	// doubt is only set while the call arrives.
+	doubt doubt
 	// askedAt is when people were asked to approve the same call, if they are still deciding or have refused it. Only standing
 	// orders that were added later can let the call run.
 	askedAt time.Time

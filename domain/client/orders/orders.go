@@ -98,6 +98,7 @@ type Requests interface {
 type StandingOrders interface {
 	standing.Orderer
 	RotationsOf(ctx context.Context, client string) ([]signedop.StandingOrder, error)
+	TermsNaming(ctx context.Context, client string, in op.Intent, seen op.Observed) ([]signedop.StandingOrder, error)
 	LiftsKeeps(ctx context.Context, client string, keeps []standing.Kept) (bool, error)
 	OrdersToRenew(ctx context.Context, client string, vmid int) []op.Nonce
 	KeepWarning(ctx context.Context, vmid int) string

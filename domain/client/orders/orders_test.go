@@ -228,6 +228,11 @@ func (*world) EndIfOutdated(context.Context, op.Nonce) error { return nil }
 // RotationsOf finds no standing order for snapshots.
 func (*world) RotationsOf(context.Context, string) ([]signedop.StandingOrder, error) { return nil, nil }
 
+// TermsNaming finds no terms.
+func (*world) TermsNaming(context.Context, string, op.Intent, op.Observed) ([]signedop.StandingOrder, error) {
+	return nil, nil
+}
+
 // LiftsKeeps finds no renewal.
 func (*world) LiftsKeeps(context.Context, string, []standing.Kept) (bool, error) { return false, nil }
 

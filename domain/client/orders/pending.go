@@ -193,6 +193,9 @@ func (d *Desk) resume(pending pendingCall) {
 			if isInherited {
 				outcome = client.GaveUpAfterRestart
 			}
+			if isInherited && left > 0 {
+				outcome += " " + notPolled
+			}
 			return d.refuse(ctx, pending, journal.FitText(givenUp(outcome, p.delay).Error()))
 		}
 
@@ -202,7 +205,7 @@ func (d *Desk) resume(pending pendingCall) {
 		case left <= 0:
 			return giveUp(gaveUp + "after " + text.DurationInWords(client.CallTimeout))
 		case !awaited && now.Sub(pending.adoptedAt) >= pollTimeout:
-			return giveUp(gaveUp + "when its caller stopped waiting")
+			return giveUp(gaveUp + notPolled)
 		case !awaited, pending.by.Client == "", lead.Suspended != nil:
 			return nil // its status names a halt
 		}
@@ -231,6 +234,9 @@ const (
 	gaveUp     = "writ gave up on this call "
 	neverLater = ", and it won't run later"
 )
+
+// notPolled tells a caller that polls only the order's status that this doesn't count.
+const notPolled = "because its caller stopped waiting (only polling its task counts as waiting)"
 
 // A delayError says what has become of a call, and why. Only the cause can name other guests.
 type delayError struct{ outcome, cause string }

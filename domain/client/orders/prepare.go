@@ -231,6 +231,8 @@ func (d *Desk) runOrAsk(ctx context.Context, call opCall, o *client.Order, m cli
 		return err
 	case task.Phase == Waiting:
 		return nil
+	case call.isWrongRollback(m): // people aren't asked about a guest that the client doesn't mean
+		return d.rejectUncovered(ctx, call, m)
 	case call.refusal.Exists() && v.cover == nil: // a cover comes from a standing order that people have signed since
 		return refused("%s", call.refusal)
 	}

@@ -88,7 +88,8 @@ func (d *Desk) tryStanding(ctx context.Context, call opCall, o *client.Order, m 
 		}
 		// A rotation tool means the guest of its last snapshot, unless the number has changed hands since.
 		a.OnlyRotation = !snapshotAt.IsZero() && (a.DestroyedHere == nil || snapshotAt.After(*a.DestroyedHere))
-		inDoubt = !a.OnlyRotation
+		a.OnlyResets = o.Intent.Class == op.SnapshotRollback
+		inDoubt = !a.OnlyRotation && !a.OnlyResets
 	}
 
 	a.OnlyUndo = inDoubt

@@ -114,7 +114,8 @@ func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 	statuses, unread := l.unfinishedOrders(ctx, open)
 	dropped, unlisted := l.service.droppedCalls(ctx)
 	all = slices.Concat(all, attention.OfRequests(open), attention.OfOverdue(statuses, l.now), attention.OfDroppedCalls(dropped, l.now))
-	return all, cmp.Or(err, unread, unlisted)
+	wrong, unknown := l.service.wrongGuests(ctx)
+	return append(all, attention.OfWrongGuests(wrong, l.now)...), cmp.Or(err, unread, unlisted, unknown)
 }
 
 // unfinishedOrders returns the open requests, the ops in flight, and the calls that are being prepared.

@@ -94,6 +94,11 @@ func (s *Service) openCalls(ctx context.Context, now time.Time) ([]*client.Order
 	return requests.New(s.views.of(requests.View{}), s.Store).OpenCallsOn(ctx, now, func(op.Target) bool { return true })
 }
 
+// wrongGuests lists the gateway's calls that were refused because they meant another guest.
+func (s *Service) wrongGuests(ctx context.Context) ([]client.Refused, error) {
+	return requests.New(s.views.of(requests.View{}), s.Store).WrongGuests(ctx)
+}
+
 // droppedCalls lists the gateway's calls that were given up after a restart.
 func (s *Service) droppedCalls(ctx context.Context) (map[string][]time.Time, error) {
 	return requests.New(s.views.of(requests.View{}), s.Store).DroppedCalls(ctx)

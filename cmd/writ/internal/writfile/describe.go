@@ -321,6 +321,9 @@ func mayDo(s signedop.StandingOrder) string {
 		if s.Only.Own {
 			what = " guests that it made itself"
 		}
+		if len(s.Only.Snapshots) > 0 && !s.IsRotation() {
+			what += " to snapshot " + orList(s.Only.Snapshots)
+		}
 		may = append(may, orList(guests)+what)
 	}
 	return orList(append(may, others...))
@@ -370,11 +373,18 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 func describeUndo(w io.Writer, s signedop.StandingOrder) {
 	if s.Undo == "" {
 		fmt.Fprint(w, "  No operation needs a further approval. What is destroyed can't be restored.\n")
-		if slices.Contains(s.Classes, op.GuestDestroy) {
+		switch {
+		case s.CanHaveUndo():
 			fmt.Fprint(w, "  This standing order has no undo: guests skip the recycle bin. For undo, sign it with --undo 14d,\n"+
 				"  and add standing_undo: true to the policy's rule with undo.\n")
-		} else if s.IsRotation() {
+		case slices.Contains(s.Classes, op.GuestDestroy):
+			fmt.Fprint(w, "  This standing order has no undo: guests skip the recycle bin. Its other classes can't have undo,\n"+
+				"  so for that, allow guest-destroy in a standing order of its own.\n")
+		case s.IsRotation():
 			fmt.Fprint(w, "  If writ itself runs in one of these guests, that guest is covered, too.\n")
+		case s.ResetsPools():
+			fmt.Fprintf(w, "  It covers whichever guest is in pool %s at the time, even one that is new under its number,\n"+
+				"  or that %s has never read.\n", orList(s.On.Pools), s.Client)
 		}
 		fmt.Fprintln(w)
 		return

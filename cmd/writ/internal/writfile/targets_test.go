@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -29,6 +30,35 @@ func TestSignersReadWhatTermsCover(t *testing.T) {
 			if strings.Contains(said.String(), part) != want {
 				t.Errorf("%v on %+v: want %q: %t\n%s", c.classes, c.on, part, want, &said)
 			}
+		}
+	}
+}
+
+func TestSignersReadThatAResetCoversWhicheverGuestIsInThePool(t *testing.T) {
+	for snapshot, resets := range map[string]bool{"clean": true, "clean*": false} {
+		terms := signedop.StandingOrder{
+			Classes: []op.Class{op.SnapshotRollback}, On: signedop.On{Pools: []string{"s01"}},
+			Only: signedop.Only{Snapshots: []string{snapshot}}, Limits: []signedop.Limit{{Ops: 1}},
+		}
+		var said strings.Builder
+		DescribeStanding(&said, terms, time.Time{})
+
+		for _, text := range []string{said.String(), gate.TermsText(terms)} {
+			namesSnapshot := strings.Contains(text, "to snapshot "+snapshot)
+			if !namesSnapshot || strings.Contains(text, "new under its number") != resets || strings.Contains(text, "writ itself") {
+				t.Errorf("%s: got\n%s", snapshot, text)
+			}
+		}
+	}
+}
+
+func TestSignersAreOnlyAdvisedUndoThatTheTermsCanHave(t *testing.T) {
+	for other, advises := range map[op.Class]bool{op.GuestStop: true, op.SnapshotRollback: false} {
+		var said strings.Builder
+		DescribeStanding(&said, signedop.StandingOrder{Classes: []op.Class{op.GuestDestroy, other}, Limits: []signedop.Limit{{Ops: 1}}}, time.Time{})
+
+		if strings.Contains(said.String(), "--undo") != advises || !strings.Contains(said.String(), "skip the recycle bin") {
+			t.Errorf("with %s: got\n%s", other, &said)
 		}
 	}
 }
