@@ -38,6 +38,18 @@ func TestStoragesOfANodeAreListed(t *testing.T) {
 	wantStatus(t, s.do(get("/v1/storages?node=pve1")), 503)
 }
 
+func TestPoolsAreListed(t *testing.T) {
+	s := newSite(t)
+
+	got := s.do(get("/v1/pools"))
+	if want := `[{"name":"w27","guests":0},{"name":"w27/s01","guests":2}]`; !strings.Contains(got.Body.String(), want) {
+		t.Errorf("got %d %s, want %s", got.Code, got.Body, want)
+	}
+
+	s.away = errors.New("no route to host")
+	wantStatus(t, s.do(get("/v1/pools")), 503)
+}
+
 func TestGuestDetailsOmitUnknownMembers(t *testing.T) {
 	var away error
 	s := newSite(t, func(c *httpapi.Config) {

@@ -210,6 +210,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 			Storages: func(_ context.Context, node string) ([]ops.NodeStorage, error) {
 				return []ops.NodeStorage{{Name: "on-" + node, Content: []string{"images"}}}, s.away
 			},
+			GuestsByPool: func(context.Context) (map[string]int, error) { return map[string]int{"w27/s01": 2, "w27": 0}, s.away },
 			PlanBackups: func(context.Context, int) (op.Plan, error) {
 				t.Error("a guest's backups were asked for")
 				return op.Plan{}, nil

@@ -93,7 +93,8 @@ type section struct {
 
 var sections = []section{
 	{"ops", "Submit, plan and inspect operations.", []string{
-		"/v1/ops", "/v1/applied", "/v1/refusals", "/v1/activity", "/v1/plan", "/v1/backups", "/v1/guests", "/v1/storages", "/v1/stories",
+		"/v1/ops", "/v1/applied", "/v1/refusals", "/v1/activity", "/v1/plan", "/v1/backups", "/v1/guests", "/v1/storages", "/v1/pools",
+		"/v1/stories",
 	}},
 	{"requests", "Operations that wait for approval.", []string{"/v1/orders", "/v1/requests", "/v1/bin"}},
 	{"standing orders", "Signed permissions for programs.", []string{"/v1/standing", "/v1/freeze"}},

@@ -91,6 +91,8 @@ func (*fakeDesk) ListComing(context.Context, request.Caller) ([]request.Coming, 
 	return nil, nil
 }
 
+func (*fakeDesk) LastBackupWarning(context.Context, request.Request) *op.Warning { return nil }
+
 func (*fakeDesk) Objections(context.Context, request.Caller, request.Request) ([]*request.No, error) {
 	return nil, nil
 }

@@ -50,6 +50,10 @@ func (*fakeStanding) StoppedByKeep(context.Context, int) ([]signedop.StandingOrd
 	return nil, nil
 }
 
+func (*fakeStanding) SuspendedByKeep(context.Context, op.Target) ([]signedop.StandingOrder, error) {
+	return nil, nil
+}
+
 func (*fakeStanding) RemoverOf(context.Context, int) (standing.Remover, error) {
 	return standing.Remover{}, nil
 }

@@ -230,7 +230,7 @@ type planner struct {
 	seen op.Observed
 	plan *op.Plan
 
-	showsNotes bool // of backups
+	isList bool // the plan is a list of backups, which isn't recorded, and so may have their notes
 
 	unsettled error // why it is unknown who else uses the guest's volumes
 

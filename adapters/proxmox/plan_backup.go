@@ -45,11 +45,15 @@ func (x *planner) describeBackups(ctx context.Context) {
 	defer cancel()
 
 	guest, subject := x.seen, x.targetBackup()
+	var owner op.Observed // the existing guest that a deleted backup is of
 	switch {
 	case subject == nil:
 	case x.in.Class == op.BackupDelete:
 		x.readArchives(ctx, []*backup{subject})
-		addNote(&x.plan.TakesAway[0], x.compareWithGuest(ctx, subject))
+		var note string
+		note, owner = x.compareWithGuest(ctx, subject)
+		addNote(&x.plan.TakesAway[0], note)
+		x.plan.TakesAway[0].PresentGuest = nameIfOf(subject, owner)
 		guest = subject.archive.Guest
 	default:
 		x.readArchives(ctx, []*backup{subject})
@@ -97,6 +101,7 @@ func (x *planner) describeBackups(ctx context.Context) {
 		}
 		if b.read {
 			known = x.describeBackup(b, guest) || known
+			b.PresentGuest = nameIfOf(b, owner)
 			givenUp = givenUp || (subject != nil && op.OnBackupServer(b.Name) && api.Unavailable(b.err))
 		} else {
 			addNote(&b.PlanItem, op.NoteOwnerUnchecked+", as newer ones were")
@@ -231,6 +236,8 @@ func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 		which := "this guest"
 		if x.in.Class == op.BackupDelete {
 			which = "the same guest"
+		} else if x.isList {
+			which = "the present guest"
 		}
 		addNote(&b.PlanItem, "of "+which+" ("+marks+")")
 		lacks = append(lacks, x.drivesNotIn(a)...)
@@ -249,39 +256,50 @@ func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 	return verdict == op.SameGuest
 }
 
-// compareWithGuest compares a backup with the guest that has its VMID now.
-func (x *planner) compareWithGuest(ctx context.Context, b *backup) string {
+// compareWithGuest compares a backup with the guest that has its VMID now. It also returns that guest if the backup is proven to be its.
+func (x *planner) compareWithGuest(ctx context.Context, b *backup) (note string, owner op.Observed) {
 	if b.err != nil {
-		return op.NoteOwnerUnknown + ": " + api.Clip(b.err.Error())
+		return op.NoteOwnerUnknown + ": " + api.Clip(b.err.Error()), owner
 	}
 
 	of := "of " + describeGuest(b.archive.Guest)
 	vmid := x.seen.Volume.VMID
 	if vmid == 0 {
-		return of
+		return of, owner
 	}
 
 	at, found, err := x.host.FindGuest(ctx, vmid)
 	if err == nil && !found {
-		return fmt.Sprintf("%s; token %s sees no guest %d now", of, x.host.TokenID, vmid)
+		return fmt.Sprintf("%s; token %s sees no guest %d now", of, x.host.TokenID, vmid), owner
 	}
 	var now inventory.GuestConfig
 	if err == nil {
 		now, err = x.host.ReadConfig(ctx, at.Node, *at.Guest)
 	}
 	if err != nil {
-		return fmt.Sprintf("%s; can't tell whether that is guest %d now: %s", of, vmid, api.Clip(err.Error()))
+		return fmt.Sprintf("%s; can't tell whether that is guest %d now: %s", of, vmid, api.Clip(err.Error())), owner
 	}
 
 	switch verdict, marks := op.CompareGuests(b.archive.Guest.Identity(), now.Seen.Identity()).BackupInPlan(); verdict {
 	case op.SameGuest:
-		return fmt.Sprintf("%s, which is guest %d now (%s)", of, vmid, marks)
+		return fmt.Sprintf("%s, which is guest %d now (%s)", of, vmid, marks), now.Seen
 	case op.OtherGuest:
-		return fmt.Sprintf("%s, and guest %d is another one now: %s", of, vmid, describeGuest(now.Seen))
+		of += fmt.Sprintf(", and guest %d is another one now: %s", vmid, describeGuest(now.Seen))
 	case op.Undecided:
 		of += fmt.Sprintf("; can't tell whether that is guest %d now (%s)", vmid, marks)
 	}
-	return of
+	return of, owner
+}
+
+// nameIfOf returns a guest's name and VMID if a backup that was read is proven to be its; otherwise "". The guest may be zero.
+func nameIfOf(b *backup, guest op.Observed) string {
+	if b.err != nil || guest.Type == "" {
+		return ""
+	}
+	if verdict, _ := op.CompareGuests(b.archive.Guest.Identity(), guest.Identity()).BackupInPlan(); verdict != op.SameGuest {
+		return ""
+	}
+	return fmt.Sprintf("%s (%s %d)", cmp.Or(api.ClipTo(guest.Name, 64), "a guest without a name"), guest.Type, guest.VMID)
 }
 
 // drivesNotIn returns the guest's drives and mount points that a backup lacks. A drive that was moved to another

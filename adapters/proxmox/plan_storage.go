@@ -221,7 +221,7 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		if !b.Shared {
 			addNote(&i, "on node "+b.Node)
 		}
-		if x.showsNotes {
+		if x.isList {
 			i.HostNotes = text.Clip(b.Notes, maxHostNotes)
 		}
 		listed := &backup{PlanItem: i, node: b.Node}

@@ -75,6 +75,8 @@ type PlanItem struct {
 	Users []string `json:"users,omitempty"`
 	// NotRestored is set for a volume that the restored backup lacks.
 	NotRestored *NotRestored `json:"not_restored,omitzero"`
+	// PresentGuest is only set in the plan of a backup's deletion. It names the existing guest that the backup is proven to be of.
+	PresentGuest string `json:"present_guest,omitzero"`
 	// Verification is "ok" or "failed" if a Proxmox Backup Server has verified the backup. Only a failure is
 	// recorded, in the note.
 	Verification string `json:"-"`

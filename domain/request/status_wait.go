@@ -22,7 +22,7 @@ var needs = map[Need]struct {
 	NeedApproval:   {"approval", never, "Approve it with writ approve ID, or decline it"},
 	NeedDay:        {"its day", never, ""},
 	NeedUnfreeze:   {"the end of the freeze", never, "When the danger is over, end the freeze: see writ freeze --help"},
-	NeedTarget:     {"a check of its target", time.Minute, "Remove the cause, or run writ decline ID. writ tries for up to 15 minutes, while its caller waits"},
+	NeedTarget:     {"a check of its target", time.Minute, "Remove the cause, or run writ decline ID. writ tries for up to 15 minutes, while its caller polls its task"},
 	NeedCall:       {"its caller to repeat the call", time.Hour, "Do the same again at the gateway, or decline the request"},
 	NeedShutdown:   {"the guest's shutdown", 10 * time.Minute, "Have the guest shut down, or decline the request"},
 	NeedEntry:      {"the guest's waiting period to begin", 2 * time.Minute, findCause},

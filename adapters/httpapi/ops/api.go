@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/retention"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -59,6 +60,8 @@ type Config struct {
 	Guests func(ctx context.Context) ([]Guest, error)
 	// Storages lists the storages that are enabled for a node, by name; nil disables the route.
 	Storages func(ctx context.Context, node string) ([]NodeStorage, error)
+	// GuestsByPool counts the guests in each resource pool; nil disables the route.
+	GuestsByPool func(ctx context.Context) (map[string]int, error)
 	// DescribeGuest reads a guest, and returns nil if there is none; nil disables the route.
 	DescribeGuest func(ctx context.Context, vmid int) (*GuestDetail, error)
 	// ReadGuest reads a guest wherever it is now; nil lists fences whether or not their guests still exist.
@@ -69,6 +72,8 @@ type Config struct {
 	Plan func(ctx context.Context, in op.Intent) (op.Plan, error)
 	// PlanBackups returns a plan that only has a guest's backups; nil disables the route.
 	PlanBackups func(ctx context.Context, vmid int) (op.Plan, error)
+	// ListErasure reads the backups under the VMID of a destroyed guest. PlanBackups requires it.
+	ListErasure func(ctx context.Context, e retention.Erasure) (retention.ErasureList, error)
 	// BinDay is [request.Desk.BinDay]; optional.
 	BinDay func(ctx context.Context, by request.Caller, target op.Target, role string) (time.Time, error)
 	// ReadTarget reads the target of a new order, so that a plan can say what a writ must expect; optional.
@@ -110,5 +115,6 @@ func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a.registerBackups()
 	a.registerGuests()
 	a.registerStorages()
+	a.registerPools()
 	a.registerStories()
 }

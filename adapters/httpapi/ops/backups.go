@@ -2,19 +2,41 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // GuestBackups has the backups under one VMID.
 type GuestBackups struct {
 	VMID    int        `json:"vmid"`
-	Backups []PlanItem `json:"backups" nullable:"false" doc:"The backups with its VMID, as in the plan of its destroy. An earlier guest may have had the VMID, so check their dates and notes."`
+	Backups []PlanItem `json:"backups" nullable:"false" doc:"By order: the backups that are proven to be of the destroyed guest, and are dated before its destroy. By VMID: all backups with that VMID, whichever guest they are of."`
 	Unknown []PlanGap  `json:"unknown" nullable:"false" doc:"What couldn't be read, and may have more backups."`
+
+	Others  []PlanItem    `json:"others,omitzero" nullable:"false" doc:"Only by order: every other backup with the VMID, with the reason in its note. Unless its kind is other-backup, it may be of the destroyed guest."`
+	Present *PresentGuest `json:"present_guest,omitempty" doc:"The guest that has the VMID now. Omitted if the service sees none."`
+}
+
+// A PresentGuest has a VMID now.
+type PresentGuest struct {
+	Type string `json:"type" enum:"qemu,lxc"`
+	Name string `json:"name"`
+}
+
+func guestBackupsOf(vmid int, found op.Plan) GuestBackups {
+	plan := PlanOf(found)
+	v := GuestBackups{VMID: vmid, Backups: plan.Remains, Unknown: plan.Unknown}
+	if g := found.Target.Guest; g != nil {
+		v.Present = &PresentGuest{Type: string(g.Type), Name: found.Name}
+	}
+	return v
 }
 
 // A BackupList has the backups of several guests.
@@ -26,7 +48,8 @@ type (
 	backupsInput struct {
 		route.Query
 
-		VMIDs []int `query:"vmid" required:"true" nullable:"false" doc:"Up to 25 VMIDs, separated by commas."`
+		VMIDs []int  `query:"vmid" nullable:"false" doc:"Up to 25 VMIDs, separated by commas. Give either this or order."`
+		Order string `query:"order" maxLength:"128" doc:"The id of an order that has destroyed a guest. Use this for an erasure, because Proxmox VE reuses VMIDs."`
 	}
 	backupsOutput struct{ Body BackupList }
 )
@@ -42,11 +65,19 @@ func (a *api) registerBackups() {
 		OperationID: "list-backups", Path: "/v1/backups", Summary: "List the backups of some guests",
 		Description: "Unlike a plan, it reads no other guests. The guests of one call share the lists of the storages.",
 	}, BackupList{}, "The backups of each guest.", map[int]string{
-		503: "Too many plans are running, or the service is stopping.",
+		409: "The order hasn't destroyed a guest.",
+		503: "Too many plans are running, or the service is stopping. By order also: the host or the ledger can't be reached.",
 	}, route.ScopeRead), a.listBackups)
 }
 
 func (a *api) listBackups(ctx context.Context, in *backupsInput) (*backupsOutput, error) {
+	if (in.Order == "") == (len(in.VMIDs) == 0) {
+		return nil, route.InvalidField("query.vmid", errors.New("give either vmid or order"))
+	}
+	if in.Order != "" {
+		return a.listErasure(ctx, in.Order)
+	}
+
 	if len(in.VMIDs) > maxBackupGuests {
 		return nil, route.InvalidField("query.vmid",
 			fmt.Errorf("%d VMIDs, but a call takes at most %d: split the list", len(in.VMIDs), maxBackupGuests))
@@ -71,9 +102,46 @@ func (a *api) listBackups(ctx context.Context, in *backupsInput) (*backupsOutput
 			break
 		}
 		if err == nil {
-			plan := PlanOf(found)
-			list.Guests = append(list.Guests, GuestBackups{VMID: vmid, Backups: plan.Remains, Unknown: plan.Unknown})
+			list.Guests = append(list.Guests, guestBackupsOf(vmid, found))
 		}
 	}
 	return &backupsOutput{Body: list}, nil
+}
+
+// reasonNotDestroyed refuses the list for an order that has destroyed no guest.
+const reasonNotDestroyed = "not-destroyed"
+
+// listErasure lists the backups of the guest that an order has destroyed.
+func (a *api) listErasure(ctx context.Context, id string) (*backupsOutput, error) {
+	n, p := a.FindNonce(ctx, id)
+	if p != nil {
+		for i := range p.Errors {
+			p.Errors[i].Location = "query.order"
+		}
+		return nil, p
+	}
+	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
+	if err != nil {
+		return nil, a.Fault(ctx, "read an op", err)
+	}
+	if !o.Applied() || o.Started.Class != op.GuestDestroy {
+		return nil, route.NewProblem(http.StatusConflict, reasonNotDestroyed, fmt.Sprintf("order %s hasn't destroyed a guest: "+
+			"wait until its outcome is succeeded, or name the order that has replaced it", n.Short()))
+	}
+
+	ctx, end, busy := a.beginPlan(ctx)
+	if busy != nil {
+		return nil, busy
+	}
+	defer end()
+
+	erasure := retention.Erasure{Guest: o.Launching.Observed.Identity(), DestroyedAt: o.Launching.At}
+	found, err := a.ListErasure(ctx, erasure)
+	if err != nil {
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't list the backups: "+route.Clip(err.Error()))
+	}
+
+	guest := guestBackupsOf(erasure.Guest.VMID, found.Own)
+	guest.Others = planItems(found.Others)
+	return &backupsOutput{Body: BackupList{Guests: []GuestBackups{guest}}}, nil
 }

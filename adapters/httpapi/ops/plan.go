@@ -170,6 +170,8 @@ type PlanItem struct {
 
 	HostNotes string `json:"notes,omitempty" doc:"Only in a list of backups: the beginning of the backup's notes on the host, which anyone with rights on the backup can write."`
 
+	PresentGuest string `json:"present_guest,omitempty" doc:"Only in the plan of a backup's deletion: the existing guest that this backup is proven to be of, for people. Older backups may not have been read."`
+
 	NotRestored *NotRestored `json:"not_restored,omitempty" doc:"For volumes: the backup that is restored lacks it."`
 }
 
@@ -238,7 +240,7 @@ func planItems(items []op.PlanItem) []PlanItem {
 	views := make([]PlanItem, 0, len(items))
 	for _, i := range items {
 		v := PlanItem{Kind: string(i.Kind), Name: i.Name, Size: i.Size, Note: i.Note, Users: i.Users, HostNotes: i.HostNotes}
-		v.NotRestored = (*NotRestored)(i.NotRestored)
+		v.NotRestored, v.PresentGuest = (*NotRestored)(i.NotRestored), i.PresentGuest
 		if i.Kind == op.PlanBackup || i.Kind == op.PlanOtherBackup {
 			v.Verification = "unknown"
 			if i.Damaged() {
@@ -358,7 +360,7 @@ func opItems(views []PlanItem) []op.PlanItem {
 	var items []op.PlanItem
 	for _, v := range views {
 		i := op.PlanItem{Kind: op.PlanKind(v.Kind), Name: v.Name, Size: v.Size, Note: v.Note, Users: v.Users}
-		i.NotRestored = (*op.NotRestored)(v.NotRestored)
+		i.NotRestored, i.PresentGuest = (*op.NotRestored)(v.NotRestored), v.PresentGuest
 		if v.Verification != "unknown" {
 			i.Verification = v.Verification
 		}

@@ -24,6 +24,7 @@ type Desk interface {
 	List(ctx context.Context, by request.Caller, q request.Query) (request.Page, error)
 	Obstacles(ctx context.Context, r request.Request) op.Obstacles
 	Objections(ctx context.Context, by request.Caller, r request.Request) ([]*request.No, error)
+	LastBackupWarning(ctx context.Context, r request.Request) *op.Warning
 	UpdateAndListBin(ctx context.Context, by request.Caller) (all []request.Recycled, unreadable int, err error)
 	ListComing(ctx context.Context, by request.Caller) ([]request.Coming, error)
 	UsesBin(ctx context.Context) bool
@@ -49,6 +50,9 @@ type OpRequest struct {
 	StoppedOrders    int               `json:"stopped_orders,omitzero" doc:"Only in the response to a keep: how many orders it has stopped, including this one."`
 	StoppedRotations []StoppedRotation `json:"stopped_rotations,omitempty" nullable:"false" doc:"Only in the response to a keep: the tools that can no longer delete the guest's snapshots."`
 	StoppedTool      *StoppedTool      `json:"stopped_tool,omitempty" doc:"Only in the response to a keep: the tool that had removed the guest. It now needs approval to remove, stop or reboot it."`
+
+	Suspended         []SuspendedOrder `json:"suspended_standing_orders,omitempty" nullable:"false" doc:"Only in the response to a keep: the standing orders that no longer cover the guest. It may include some that never did, such as those for a tool's own guests."`
+	CallNeedsApproval bool             `json:"call_needs_approval,omitzero" doc:"Only in the response to a decline of a call at the gateway: for 30 days, no standing order covers a repeat of that call."`
 
 	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"The earliest time at which the operation runs. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`
 	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order for a waiting guest or volume, and in the response to a withdrawal that kept the guest."`
@@ -77,6 +81,8 @@ type OpRequest struct {
 	Obstacles []string `json:"obstacles,omitempty" nullable:"false" doc:"What would stop the operation now, and what to do about it. Only returned for a single open request."`
 
 	Unchecked *ops.PlanWarning `json:"unchecked,omitempty" doc:"Set if the host couldn't be read, so the operation may run once people sign. Show it in place of obstacles, which then only holds the error."`
+
+	LastBackup *ops.PlanWarning `json:"last_backup,omitempty" doc:"Set if this and the other requested deletions leave an existing guest no backup that is proven to be its. Only GET of one open request returns it."`
 
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. The request then takes no approvals."`
 

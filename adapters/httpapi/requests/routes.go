@@ -311,7 +311,9 @@ func (a *api) changeRequest(ctx context.Context, change func(context.Context) (r
 	if guest := shown.Target.Guest; guest != nil && shown.OrderStatus().GuestKept() {
 		shown.StoppedRotations = a.stoppedRotations(ctx, guest.VMID)
 		shown.StoppedTool = a.stoppedTool(ctx, guest.VMID)
+		shown.Suspended = a.suspendedOrders(ctx, shown.OrderStatus().Target)
 	}
+	shown.CallNeedsApproval = suspendsCall(&r)
 	return &requestOutput{Body: shown}, nil
 }
 
@@ -366,6 +368,7 @@ func (a *api) getRequest(ctx context.Context, in *route.NonceInput) (*requestOut
 	if r.State == request.StateOpen {
 		v.setObstacles(r, a.desk.Obstacles(ctx, r))
 		a.addObjections(ctx, &v, r)
+		v.LastBackup = (*ops.PlanWarning)(a.desk.LastBackupWarning(ctx, r))
 	}
 	return &requestOutput{Body: v}, nil
 }

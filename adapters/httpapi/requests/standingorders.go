@@ -29,6 +29,8 @@ type StandingDesk interface {
 	ListRecent(ctx context.Context) (recent []standing.Shown, older int, _ standing.Freeze, _ error)
 	// StoppedByKeep returns the rotations that a guest's keep stops.
 	StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error)
+	// SuspendedByKeep returns all standing orders that a guest's keep suspends.
+	SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop.StandingOrder, error)
 	// RemoverOf returns the tool that had removed a kept guest.
 	RemoverOf(ctx context.Context, vmid int) (standing.Remover, error)
 	Void(ctx context.Context, by string, order op.Nonce, reason string) (standing.Shown, error)

@@ -87,6 +87,9 @@ export function backupWarning(plan) {
 // planWarnings are the service's own warnings about a restore or rollback.
 export const planWarnings = ({ warnings = [] }) => warnings.map(({ title, text }) => ({ title, more: text }));
 
+// lastBackupWarning is the service's warning that deletions leave an existing guest without a backup.
+export const lastBackupWarning = ({ last_backup: warning }) => warning && { title: warning.title, more: warning.text };
+
 // pruneWarnings says which backup jobs delete the guest's older backups while it waits, and how to stop each.
 export const pruneWarnings = ({ remains }) => remains.filter(i => i.kind === 'active-job' && i.note)
   .map(i => ({ title: `Job ${i.name} deletes older backups`, more: `${i.note}.` }));

@@ -11,6 +11,7 @@ import { fullStop, guestState, guestWhy, listText, noReason, targetText } from '
  * @typedef {{state: string, at?: string, why?: string, protected_until?: string}} Wait
  * @typedef {{class?: string, target: any, name?: string}} Named
  * @typedef {Named & {nonce: string, wait?: Wait, status?: any, stopped_orders?: number, stopped_rotations?: any[],
+ *   suspended_standing_orders?: {client: string, standing_order: string}[], call_needs_approval?: boolean,
  *   stopped_tool?: {client: string, standing_orders: string[]}, isComing?: boolean, stage?: string}} Order
  */
 
@@ -170,7 +171,23 @@ export function toolsWarning(keeps) {
       : `sign a standing order that lists ${them} under “kept”`;
     return `From now on, ${tool} needs approval to remove ${guests}, and also to stop or reboot ${them}. To lift that, ${remedy}.`;
   });
-  return [...warnings, rotationWarning(keeps)].filter(Boolean).join(' ');
+  const declined = keeps.some(r => r?.call_needs_approval) &&
+    'For 30 days, standing orders are suspended for a declined call: its repeat needs approval.';
+  return [...warnings, rotationWarning(keeps), suspensionWarning(keeps), declined].filter(Boolean).join(' ');
+}
+
+/**
+ * suspensionWarning names the standing orders that some keeps suspend, besides those that have their own warning. It may be empty.
+ * @param {(Order | undefined)[]} keeps
+ */
+function suspensionWarning(keeps) {
+  const others = keeps.flatMap(r => {
+    const named = [...r?.stopped_tool?.standing_orders ?? [], ...r?.stopped_rotations?.map(s => s.standing_order) ?? []];
+    return r?.suspended_standing_orders?.filter(s => !named.includes(s.standing_order)) ?? [];
+  });
+  const orders = [...new Set(others.map(s => `${s.standing_order} of ${s.client}`))];
+  return orders.length === 0 ? '' : `For what is kept, these standing orders are suspended: ${orders.join(', ')}. ` +
+    'To lift that, sign a standing order that lists the guest under “kept”.';
 }
 
 /**

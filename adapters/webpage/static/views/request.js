@@ -8,7 +8,7 @@ import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import { endingText, readSuccessor } from '../ending.js';
 import {
-  addressWarnings, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, openInHost, planWarnings,
+  addressWarnings, backupOf, backupWarning, describe, factList, guestFacts, guestSummary, lastBackupWarning, openInHost, planWarnings,
   pruneWarnings, stateText, upText,
 } from '../facts.js';
 import { effectOn, freezeNote, readFreeze } from '../frozen.js';
@@ -346,6 +346,7 @@ function warnings(request, guest, fresh, signed) {
     !signed && request.status?.blocked && { title: 'An approval won’t help', more: fullStop(request.status.why) },
     ...objections(request),
     ...planWarnings(fresh ?? plan),
+    lastBackupWarning(request),
     ...obstacles.map(o => {
       const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
       return { title, more: up ? `${capital(up)}. ${more}` : more };

@@ -4,7 +4,7 @@
 import { insisting, textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew, reveal } from '../element.js';
-import { addressWarnings, backupWarning, isAboutBackups, planWarnings, pruneWarnings } from '../facts.js';
+import { addressWarnings, backupWarning, isAboutBackups, lastBackupWarning, planWarnings, pruneWarnings } from '../facts.js';
 import { effectOn, freezeNote, readFreeze } from '../frozen.js';
 import { callEach } from '../keepmany.js';
 import { toldOnce } from '../once.js';
@@ -119,8 +119,9 @@ export async function show(place, [list], context) {
       open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning));
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
-    const first = open.flatMap(({ request }) =>
-      [...objections(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`));
+    const lastBackups = new Set(open.flatMap(({ request }) => lastBackupWarning(request) ?? []).map(w => `${w.title}. ${w.more}`));
+    const first = [...lastBackups, ...open.flatMap(({ request }) =>
+      [...objections(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`))];
     const oldest = open.filter(o => ['guest-destroy', 'restore-overwrite'].includes(o.request.class)).map(o => o.request.made_at).sort()[0];
     const refused = all.find(({ request, order }) => isOpen(request) && order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));

@@ -1,13 +1,13 @@
 package commands
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
@@ -40,6 +40,19 @@ func (d *billingDesk) paste(snippet string, wanted ...string) (screen string) {
 	return screen
 }
 
+// backUp backs guest 201 up at some earlier times. A negative duration is a later time.
+func (d *billingDesk) backUp(agos ...time.Duration) (volids []string) {
+	d.T.Helper()
+	defer d.Behind.Store(0)
+	for _, ago := range agos {
+		d.Behind.Store(int64(ago))
+		backup, err := d.Sim.AddBackup(201, "local")
+		must(d.T, err)
+		volids = append(volids, backup.VolID)
+	}
+	return volids
+}
+
 func (d *billingDesk) awaitSuccess(orders ...string) {
 	d.T.Helper()
 	for _, id := range orders {
@@ -55,6 +68,7 @@ func newBillingDesk(t *testing.T) *billingDesk {
 	s.Sim.Grant("/", "billing@pve", "PVEAdmin", true)
 	secret, err := s.Sim.AddToken("billing@pve!prod", pvesim.Token{})
 	must(t, err)
+	s.Sim.AddUser("kim@pve", "")
 
 	must(t, os.WriteFile("prod.secret", []byte(secret), 0o600))
 	must(t, os.MkdirAll(".ssh", 0o700))
@@ -86,14 +100,20 @@ func TestBillingGuide(t *testing.T) {
 	d.paste(awaitRunning)
 
 	suspend, end := next(), next()
+	d.Sim.Grant("/vms/201", "kim@pve", "PVEVMUser", true)
+	d.paste(end, "is running") // the refusal ends the snippet
+	d.Sim.Grant("/vms/201", "kim@pve", "PVEVMUser", true)
 	d.paste(suspend)
-	d.paste(end, `"waiting"`, "INV-17 is unpaid")
+	d.paste(end, `"OK"`, `"waiting"`, "INV-17 is unpaid")
+	hasRights := `gateway access/acl | jq 'any(.data[]; .ugid == "kim@pve")'`
+	d.paste(hasRights, "false")
 
 	kept := d.paste(next(), `billing needs approval .* stop or reboot`)
 	id := regexp.MustCompile(`writ standing renew (\w{8}) --kept 201`).FindStringSubmatch(kept)
 	if id == nil {
 		t.Fatalf("the keep names no renewal:\n%s", kept)
 	}
+	d.paste(hasRights, "true")
 	d.paste("writ policy show", `tool still needs approval to stop`)
 	renewed := d.paste(strings.Replace(next(), "6f1c9a0e", id[1], 1), "is in force")
 	if strings.Contains(renewed, "no longer covers") {
@@ -106,21 +126,24 @@ func TestBillingGuide(t *testing.T) {
 
 	// The server is ended again, and people don't wait for its day.
 	d.paste(awaitRunning + "\n" + suspend)
-	var backups []string
-	for day := 1; day <= 2; day++ {
-		backups = append(backups, fmt.Sprintf("local:backup/vzdump-qemu-201-2026_11_0%d-02_00_00.vma.zst", day))
-		must(t, d.Sim.AddVolume(pvesim.Volume{VolID: backups[day-1], Node: "pve1", VMID: 201, Size: 1, Content: "backup", CTime: 1793498400}))
-	}
+	backups := d.backUp(2*time.Hour, time.Hour)
 	d.paste(end, `"waiting"`)
 	hurry := regexp.MustCompile(`[0-9a-f]{32,}`).FindString(d.paste(`writ bin destroy 201 --reason 'INV-17: now' --json`))
 	d.paste("writ approve --yes " + hurry)
 	d.awaitSuccess(hurry)
 
+	// The next customer gets the number.
+	_, err := d.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 201, Name: "next-customer", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+	must(t, err)
+	nextCustomers := d.backUp(-time.Hour, -2*time.Hour)
+
+	d.functions += "order=" + hurry + "\n"
 	d.paste(next(), backups...)
 	ids := regexp.MustCompile(`writ approve (\w{8}\S* \w{8}\S*) `).FindStringSubmatch(d.paste(next(), `writ approve \w{8}\S* \w{8}`))
 	d.paste(strings.Replace(next(), "3d94c60d 5c0e71d4", ids[1], 1))
 	d.awaitSuccess(strings.Fields(ids[1])...)
-	d.paste(`api 'backups?vmid=201'`, `"backups":\[\]`)
+	d.paste(next(), `\[\]`)
+	d.paste(`api 'backups?vmid=201'`, nextCustomers...)
 
 	d.paste(next(), "SOUND")
 	page := read(t, "proof/report.html")
@@ -128,6 +151,9 @@ func TestBillingGuide(t *testing.T) {
 		if !regexp.MustCompile(backup + `</code><br>Deleted on .* by operation`).MatchString(page) {
 			t.Errorf("the record doesn't show the deletion of %s", backup)
 		}
+	}
+	if strings.Contains(page, nextCustomers[0]) {
+		t.Error("the record shows the next customer's backup")
 	}
 	if !strings.Contains(page, "INV-17 is unpaid") || len(snippets) > 0 {
 		t.Errorf("the record lacks the invoice, or %d snippets weren't run", len(snippets))

@@ -183,7 +183,8 @@ func (h *httpServer) apiConfig(tokens []route.Token) httpapi.Config {
 			},
 			Changes: changes, RecordsChanges: s.Changes != nil, FindGuests: storyview.Reader(s.views.of(storyview.View{})),
 			Plan: s.Host.Plan, Guests: h.guests, DescribeGuest: h.describeGuest, ReadTaskLog: s.Host.TaskLogWithEnd, Warnings: h.requesterWarnings,
-			PlanBackups: s.Host.PlanBackups, BinDay: s.Desk.BinDay, Storages: h.storages,
+			PlanBackups: s.Host.PlanBackups, ListErasure: s.Host.ListErasure,
+			BinDay: s.Desk.BinDay, Storages: h.storages, GuestsByPool: s.Host.GuestsByPool,
 			ReadGuest: s.Host.ReadGuest, Refusals: refusalview.Reader(s.views.of(refusalview.View{})), OtherGateways: s.instances.otherGateways,
 		},
 		Record: record.Config{

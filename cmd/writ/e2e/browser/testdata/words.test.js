@@ -371,6 +371,10 @@ test('keeps name the tools that they stop, and one command', () => {
   const removed = vmid => ({ target: { guest: { vmid } }, stopped_tool: { client: 'billing', standing_orders: ['6f1c9a0e'] } });
   assert.match(toolsWarning([removed(201), removed(202), kept(105)]), /billing needs approval .* renew 6f1c9a0e --kept 201,202\. .*autosnap/);
   assert.equal(toolsWarning([{}, undefined]), '');
+
+  const suspended = [{ client: 'billing', standing_order: '6f1c9a0e' }, { client: 'lab', standing_order: '3d94c60d' }];
+  assert.match(toolsWarning([{ ...removed(201), suspended_standing_orders: suspended }]), /are suspended: 3d94c60d of lab\./);
+  assert.match(toolsWarning([{ call_needs_approval: true }]), /^For 30 days/);
 });
 
 test('a held guest has no day, even while it lacks approvals', () => {

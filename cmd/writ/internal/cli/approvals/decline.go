@@ -96,6 +96,7 @@ func (a *app) decline(ctx context.Context, c *apiclient.Client, args []string, r
 		all.addRemainder(s)
 	}
 	all.warnOfEndedStop(ctx, c)
+	all.warnOfSuspendedCalls()
 	a.printRemainder(all.remainder)
 
 	if unfound == nil {

@@ -113,11 +113,10 @@ func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason 
 
 // warnOfTools says what tools can no longer do by themselves after some keeps.
 func warnOfTools(w io.Writer, keeps ...*requests.OpRequest) {
-	for _, warning := range requests.ToolWarnings(keeps...) {
-		fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
-	}
-	if warning := requests.RotationWarning(keeps...); warning != "" {
-		fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
+	for _, warning := range append(requests.ToolWarnings(keeps...), requests.RotationWarning(keeps...), requests.SuspensionWarning(keeps...)) {
+		if warning != "" {
+			fmt.Fprintf(w, "\n%s\n", console.Plain(warning))
+		}
 	}
 }
 

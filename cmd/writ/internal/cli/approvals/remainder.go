@@ -16,6 +16,12 @@ import (
 // toolWarning follows a no to a guest that has recorded no keep. It needs no lookup, which could fail or take long.
 const toolWarning = "Unless the guest is kept, a tool with a standing order can still take it: to prevent that, run writ freeze"
 
+// These follow the decline of a call at the gateway. The second replaces toolWarning.
+const (
+	callWarning      = "For 30 days, standing orders are suspended for a declined call: its repeat needs approval."
+	otherCallWarning = " Unless the guest is kept, a tool can still take it with another call: to prevent that, run writ freeze"
+)
+
 // A remainder is what a no to a guest hasn't stopped.
 type remainder struct {
 	Skipped []apiclient.NamedOrder `json:"skipped,omitempty"`
@@ -55,6 +61,18 @@ func (all *outcomes) warnOfEndedStop(ctx context.Context, c *apiclient.Client) {
 		if err != nil || (isStop && s.Outcome == request.OutcomeSucceeded) { // if unknown, the warning does no harm
 			all.Warning = toolWarning
 		}
+	}
+}
+
+// warnOfSuspendedCalls adds that declines have suspended standing orders for their calls. It comes after the other warnings.
+func (all *outcomes) warnOfSuspendedCalls() {
+	suspends := func(o requestOutcome) bool { return o.Request != nil && o.Request.CallNeedsApproval }
+	switch {
+	case !slices.ContainsFunc(all.Requests, suspends):
+	case all.Warning == "":
+		all.Warning = callWarning
+	default:
+		all.Warning = callWarning + otherCallWarning
 	}
 }
 

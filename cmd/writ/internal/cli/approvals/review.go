@@ -283,6 +283,9 @@ func obstaclesText(w io.Writer, r *requests.OpRequest) {
 	if r.Unchecked != nil {
 		writfile.PlanTexts(w, "WARNING: "+r.Unchecked.Title+":", []string{r.Unchecked.Text})
 	}
+	if r.LastBackup != nil {
+		writfile.PlanTexts(w, "WARNING: "+console.OneLine(r.LastBackup.Title)+":", []string{r.LastBackup.Text})
+	}
 	warnOfGuest(w, r)
 }
 

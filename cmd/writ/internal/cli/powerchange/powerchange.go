@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -54,6 +55,9 @@ func (p Plan) Show(ctx context.Context, w io.Writer, service *apiclient.Client, 
 	if p.Sign != nil && !p.AddsClient {
 		warnOfUnreachable(ctx, w, service, p.Sign.Client)
 	}
+	if p.Sign != nil && len(p.Sign.On.Pools) > 0 {
+		warnOfParentPools(ctx, w, service, p.Sign.On.Pools)
+	}
 	if e, err := p.Effect(ctx, service, now); err != nil {
 		WarnOfUnknown(w, err)
 	} else {
@@ -69,6 +73,25 @@ func warnOfUnreachable(ctx context.Context, w io.Writer, service *apiclient.Clie
 		fmt.Fprintf(console.SafeWriter{W: w}, "\nWARNING: a standing order for %s applies to no call, because %s.\n"+
 			"It neither allows nor limits anything until a client has that name. For the names: sudo writ gateway client ls\n",
 			client, found.Unreachable)
+	}
+}
+
+// warnOfParentPools warns of the pools that only hold other pools. Rights on the host extend to those, but terms don't.
+func warnOfParentPools(ctx context.Context, w io.Writer, service *apiclient.Client, named []string) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	var list ops.ResourcePoolList
+	if err := service.Get(ctx, "/v1/pools", &list); err != nil {
+		fmt.Fprintf(console.SafeWriter{W: w}, "\nWarning: the pools can't be checked: %v\nThis order doesn't cover the pools inside its pools.\n", err)
+		return
+	}
+
+	for _, pool := range list.Pools {
+		inside := slices.IndexFunc(list.Pools, func(p ops.ResourcePool) bool { return strings.HasPrefix(p.Name, pool.Name+"/") })
+		if slices.Contains(named, pool.Name) && pool.Guests == 0 && inside >= 0 {
+			fmt.Fprintf(console.SafeWriter{W: w}, "\nWARNING: pool %s has no guest of its own, and this order doesn't cover the pools inside it.\n"+
+				"To cover those, name each one in on.pools, such as %s.\n", pool.Name, list.Pools[inside].Name)
+		}
 	}
 }
 
