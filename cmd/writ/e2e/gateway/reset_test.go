@@ -138,11 +138,6 @@ func TestResetTermsLeaveOtherCallsOnARebuiltGuestRefused(t *testing.T) {
 			_, err := w.Service.StandingDesk.Freeze(w.T.Context(), "bob", "strange calls")
 			sitetest.NoError(w.T, err)
 		}},
-		"a node that is off": {prepare: func(w *servicetest.World) {
-			allowReset(w)
-			sitetest.NoError(w.T, w.Sim.MoveGuest(911, "pve2"))
-			sitetest.NoError(w.T, w.Sim.Node("pve2", pvesim.NodeControl{Up: new(false)}))
-		}},
 		"writ's own guest": {prepare: func(w *servicetest.World) {
 			w.Stop()
 			w.Conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 300}}
@@ -169,7 +164,7 @@ func TestResetTermsLeaveOtherCallsOnARebuiltGuestRefused(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
-				w := servicetest.NewWorld(t, "pve1", "pve2", "pve3")
+				w := servicetest.NewWorld(t)
 				rebuildLabMachine(w)
 				c.prepare(w)
 
@@ -216,6 +211,25 @@ func TestResetSparesWaitingAndKeptGuests(t *testing.T) {
 		w.Keep(300)
 		if got := answerTo(w, "POST", labReset); !strings.HasPrefix(got, "400 ") {
 			t.Errorf("after its keep: got %s", got)
+		}
+	})
+}
+
+// A guest on that node may use the same disk. Only a rotation accepts that.
+func TestResetOnSharedStorageWaitsWhileANodeIsOff(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	bubbletest.Run(t, func(t *testing.T) {
+		w := newDelayWorld(t)
+		w.Sim.AddPool("s01", "")
+		_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 300, Name: "debian", Disks: []string{"nas:1"}})
+		sitetest.NoError(t, err)
+		w.Sim.SetPool(300, "s01")
+		w.Sim.AddSnapshot(300, "clean", "")
+		w.Allow(labPool, onlyClean, 5, op.SnapshotRollback)
+
+		setSecondNode(w, false)
+		if got := answerTo(w, "POST", labReset); got != "waits" || !strings.Contains(w.Requests()[0].Status.Reason, "a node that is off") {
+			t.Errorf("got %s, and the requests %+v", got, w.Requests())
 		}
 	})
 }
