@@ -54,14 +54,14 @@ type Engine struct {
 // New starts an engine. Stop must be called.
 //
 //nolint:contextcheck // its parts live as long as the engine, not as long as ctx
-func New(ctx context.Context, cfg Config, pending Pending, requests Requests, guests Guests, standingOrders StandingOrders) (*Engine, error) {
+func New(ctx context.Context, cfg Config, pending Pending, requests Requests, guests Guests, orders StandingOrders) (*Engine, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
 		return nil, err
 	}
 
 	e := &Engine{
-		pending: pending, requests: requests, guests: guests, standingOrders: standingOrders,
+		pending: pending, requests: requests, guests: guests, standingOrders: orders,
 		targets: targetlock.NewTable(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob),
 	}
 	e.turns = turns.NewQueue(cfg.Clock.Now)

@@ -1,6 +1,7 @@
 package modelcheck_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,42 +17,74 @@ import (
 
 var errNoAnswer = errors.New("connection reset")
 
-// A turn adds what can come of a job's present command.
-type turn struct {
+// A mover adds what can come of a job's present command.
+type mover struct {
 	*world
 	s    *state
 	p, j int // instance and job
 	add  func(move, *state)
 }
 
-func (t turn) active() activeJob { return t.s.instances[t.p].jobs[t.j] }
+func (t mover) active() activeJob { return t.s.instances[t.p].jobs[t.j] }
 
-func (t turn) say(what string, to *state) {
+func (t mover) say(what string, to *state) {
 	name := []string{"submission 1 ", "submission 2 ", "recovery "}[t.j]
 	t.add(move{by(t.p), name + what}, to)
 }
 
 // result adds the branch in which the world changes and the job gets a result. For one job, equal texts
 // must stand for equal results.
-func (t turn) result(what string, r job.Result, changes ...func(n *state)) {
+func (t mover) result(what string, r job.Result, changes ...func(n *state)) {
 	n := t.s.clone()
 	for _, change := range changes {
 		change(n)
 	}
-	n.instances[t.p].jobs[t.j] = activeJob{job: t.step(t.active().job, what, r)}
+	t.moveTo(what, n, t.step(t.active().job, what, r))
+}
+
+// moveTo adds the branch in which the job has reached another state.
+func (t mover) moveTo(what string, n *state, id uint32) {
+	n.instances[t.p].jobs[t.j] = activeJob{job: id}
 	t.settle(n, t.p, t.j)
 	t.say(what, n)
 }
 
 // noAnswer adds the branch in which a question isn't answered.
-func (t turn) noAnswer(r job.Result, changes ...func(n *state)) {
+func (t mover) noAnswer(r job.Result, changes ...func(n *state)) {
 	if t.s.may(question) {
 		t.result("gets no answer", r, append(changes, func(n *state) { n.happens(question) })...)
 	}
 }
 
+// silence adds the branch in which the host doesn't answer a run, however often that asks. Recovery then takes the op up.
+func (t mover) silence(r job.Result) {
+	if !t.s.may(silence) || t.j == recovery {
+		return
+	}
+
+	n := t.s.clone()
+	n.happens(silence)
+
+	const patience = 100 // steps
+	id := t.active().job
+	for range patience {
+		switch t.jobs[id].cmd.(type) {
+		case job.Finish:
+			t.moveTo("gets no answers, and lets go", n, id)
+			return
+		case job.Pause:
+			id = t.step(id, "pauses", job.Paused{})
+		default:
+			id = t.step(id, "gets no answer", r)
+		}
+	}
+
+	n.wrong = "a run never lets go of an op whose host is silent, so people can't settle it"
+	t.say("gets no answers", n)
+}
+
 // stage adds the branch in which a command has got further.
-func (t turn) stage(what string, stage uint8, changes ...func(n *state)) {
+func (t mover) stage(what string, stage uint8, changes ...func(n *state)) {
 	n := t.s.clone()
 	n.instances[t.p].jobs[t.j].stage = stage
 	for _, change := range changes {
@@ -74,12 +107,19 @@ func (w *world) settle(s *state, p, j int) {
 				continue
 			}
 			step("pauses", job.Paused{})
-		case job.ReadLateNoes:
-			step("finds no late no", job.LateNoesRead{})
-		case job.ReadGuestRecord:
-			step("reads the guest's record", job.GuestRecordRead{})
-		case job.ReadNewWaits:
-			step("finds no new wait", job.NewWaitsRead{})
+		case job.ReadLateNoes, job.ReadGuestRecord, job.ReadNewWaits:
+			if s.may(question) || s.mayChange(c) {
+				return
+			}
+			step(w.readPeople(s, c))
+		case job.TakeTurn:
+			if s.wrong == "" {
+				s.wrong = w.judgeQueue(&w.jobs[at.job])
+			}
+			if s.may(queue) || w.refusesTurn(s, p, c) != "" {
+				return
+			}
+			step("has its turn", job.TurnTaken{})
 		case job.ReadPolicy:
 			if q.epoch == 0 || q.stopping {
 				step("is not the leader", job.PolicyRead{Err: errors.New("another instance leads")})
@@ -114,6 +154,9 @@ func (w *world) settle(s *state, p, j int) {
 			if c.Answer.Outcome == job.Indeterminate && j == recovery && w.inFlight(s) && q.recovers == w.lastClaim(s).Attempt {
 				q.queued = uint8(len(s.log))
 			}
+			if ended := &w.jobs[at.job].job; s.may(keep) && c.Answer.Outcome == job.Indeterminate {
+				q.blockedBy = uint8(ended.Op().Attempt) * bit(ended.MayStillAct())
+			}
 			*at = activeJob{}
 			q.exitWhenIdle()
 			return
@@ -140,7 +183,7 @@ func (w *world) look(s *state, cmd job.Command) (what string, r job.Result) {
 }
 
 // goOn adds every way in which a job's command can go on.
-func (w *world) goOn(t turn) {
+func (w *world) goOn(t mover) {
 	h := &t.s.host
 	switch c := w.jobs[t.active().job].cmd.(type) {
 	case job.ReadOp:
@@ -157,6 +200,17 @@ func (w *world) goOn(t turn) {
 	case job.Observe:
 		t.result(w.look(t.s, c))
 		t.noAnswer(job.HostObserved{Err: errNoAnswer})
+	case job.ReadGuestRecord:
+		t.result(w.readPeople(t.s, c))
+		t.noAnswer(job.GuestRecordRead{Err: errNoAnswer})
+	case job.ReadNewWaits:
+		t.result(w.readPeople(t.s, c))
+		t.noAnswer(job.NewWaitsRead{Err: errNoAnswer}, t.isHeldUp)
+	case job.ReadLateNoes:
+		t.result(w.readPeople(t.s, c))
+		t.noAnswer(job.LateNoesRead{Err: errNoAnswer})
+	case job.TakeTurn:
+		t.takeTurn(c)
 	case job.Append:
 		t.append()
 	case job.LockTarget:
@@ -174,6 +228,7 @@ func (w *world) goOn(t turn) {
 	case job.Launch:
 		t.launch(c)
 	case job.AskTask:
+		t.silence(job.TaskAsked{Err: errNoAnswer})
 		task := h.task(c.UPID)
 		if task.Phase == host.TaskActive {
 			return // it is asked again once that has changed
@@ -186,6 +241,7 @@ func (w *world) goOn(t turn) {
 		f := h.probe(c)
 		t.result(fmt.Sprintf("finds the effect %s (may still act: %t)", f.Evidence.Effect, f.MayStillAct), job.Probed{Finding: f})
 		t.noAnswer(job.Probed{Err: errNoAnswer})
+		t.silence(job.Probed{Err: errNoAnswer})
 	case job.FindTasks:
 		found := h.findTasks(c.Announced.Attempt)
 		t.result(fmt.Sprintf("finds tasks %v (complete: %t)", found.UPIDs, found.Complete), job.TasksFound{Search: found})
@@ -227,7 +283,7 @@ func (a oneAnswer) Append(context.Context, eventstore.StreamID, eventstore.Expec
 	return eventstore.Appended{Revision: a.revision}, a.err
 }
 
-func (t turn) append() {
+func (t mover) append() {
 	rec, _ := t.appending(t.s, t.p, t.j)
 	r := t.records[rec]
 	answer := func(err error) job.AppendDone {
@@ -237,8 +293,10 @@ func (t turn) append() {
 	write := func(n *state) { t.world.append(n, rec) }
 	wire := func(n *state) { n.wire(rec) }
 	if t.world.append(t.s.clone(), rec) {
-		seed := t.jobs[t.active().job].seed
-		t.result("appends "+r.Type, answer(nil), write, func(n *state) { n.wrong = t.judgeAck(n, rec, seed) })
+		seed, has := t.jobs[t.active().job].seed, t.jobs[t.active().job].possession
+		t.result("appends "+r.Type, answer(nil), write, func(n *state) {
+			n.wrong = cmp.Or(t.judgeAck(n, rec, seed), t.judgeAnnouncement(r, has))
+		})
 	} else {
 		t.result("loses its append of "+r.Type, answer(&eventstore.WrongRevisionError{}))
 	}
@@ -272,12 +330,16 @@ const (
 	launchAnswer
 )
 
-func (t turn) launch(c job.Launch) {
+func (t mover) launch(c job.Launch) {
 	s := t.s
 	revoke := func(n *state) { n.host.tokens[c.Attempt.Number] = tokenVoid }
 	leads := s.leading(t.p) && uint64(s.instances[t.p].epoch) == c.Epoch
 	switch t.active().stage {
 	case launchCheck:
+		if s.may(question) {
+			silent := job.LaunchDone{NotSent: errNoAnswer.Error(), LedgerSilent: true}
+			t.result("can't read whether it leads", silent, t.isHeldUp, func(n *state) { n.happens(question) })
+		}
 		switch {
 		case !leads || s.instances[t.p].stopping:
 			t.result("does not launch, as it may not lead any more", job.LaunchDone{NotSent: "another instance leads"})
@@ -319,7 +381,7 @@ func (t turn) launch(c job.Launch) {
 	}
 }
 
-func (t turn) launchAnswer(revoke func(*state)) {
+func (t mover) launchAnswer(revoke func(*state)) {
 	i := t.active().request
 	noAnswer := job.LaunchDone{Err: errNoAnswer}
 	if t.flaw == timeoutIsProof {
@@ -353,7 +415,7 @@ func (t turn) launchAnswer(revoke func(*state)) {
 
 // takeTask puts a task on record as that of an attempt, where tokens are shared, unless another attempt
 // has it.
-func (t turn) takeTask(c job.TakeTask) {
+func (t mover) takeTask(c job.TakeTask) {
 	i := slices.IndexFunc(t.s.host.requests, func(r request) bool { return r.upid() == c.UPID })
 	attempt, adoptedBy := uint8(0), t.s.host.requests[i].adoptedBy
 	for _, r := range t.s.log {
@@ -375,7 +437,7 @@ func (t turn) takeTask(c job.TakeTask) {
 }
 
 // raiseFence voids the token, and then protects the guest.
-func (t turn) raiseFence(c job.RaiseFence) {
+func (t mover) raiseFence(c job.RaiseFence) {
 	if t.active().stage == 0 && t.s.host.class.Synchronous() && t.s.host.class.Guarded {
 		t.stage("needs no void token", 1)
 		return
@@ -401,7 +463,7 @@ func (t turn) raiseFence(c job.RaiseFence) {
 		})
 }
 
-func (t turn) liftFence(c job.LiftFence) {
+func (t mover) liftFence(c job.LiftFence) {
 	s := t.s
 	if t.active().stage == 0 {
 		accepted := func(r request) bool { return r.at == accepted || r.at == working }

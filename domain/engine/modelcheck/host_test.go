@@ -19,6 +19,8 @@ type fakeHost struct {
 	wasDone   bool // the target has been as the op is to make it
 	byOthers  bool // and other people made it so
 	protected bool
+	spared    bool     // people were told that the op won't change it any more
+	betrayed  bool     // and then it did
 	lateFence bool     // a write that protects the guest is still on its way
 	tokens    [4]token // by attempt
 	requests  []request
@@ -122,6 +124,7 @@ func (h *fakeHost) halfWay() enginetest.State {
 
 func (h *fakeHost) change(r *request, to enginetest.State) {
 	h.target = to
+	h.betrayed = h.spared
 	h.wasDone = h.wasDone || to == enginetest.Done
 	if !slices.Contains(h.acted, r.attempt) {
 		h.acted = append(h.acted, r.attempt)

@@ -34,7 +34,7 @@ func readFact(rec op.Record) fact {
 
 // ends reports whether an event ends its attempt.
 func (f fact) ends() bool {
-	return f.Type == "OpSucceeded" || f.Type == "OpFailed" || f.Type == "OpFenceReleased"
+	return f.Type == "OpSucceeded" || f.Type == "OpFailed" || f.Type == "OpFenceReleased" || f.Type == "OpVoided"
 }
 
 // judge returns what is wrong with a state, if anything.
@@ -42,6 +42,9 @@ func (w *world) judge(s *state) string {
 	h := &s.host
 	if len(h.acted) > 1 {
 		return fmt.Sprintf("%d attempts of one op had an effect", len(h.acted))
+	}
+	if h.betrayed {
+		return "the op had an effect after people had kept the guest or voided the writ"
 	}
 	claims := uint8(0)
 	for _, r := range s.log {
@@ -73,6 +76,30 @@ func (w *world) judgeSend(s *state, l *op.Launching) string {
 		return "a request is sent, but its announcement is not on record"
 	case slices.ContainsFunc(s.host.requests, func(r request) bool { return int(r.attempt) == l.Attempt }):
 		return "a request is sent twice"
+	case s.firstBarred != 0 && l.Attempt >= int(s.firstBarred):
+		return "a request is sent although people have stopped it in time"
+	}
+	return ""
+}
+
+// judgeQueue looks at a job that is about to wait for its turn.
+func (w *world) judgeQueue(j *jobState) string {
+	if j.job.Op().State.IsAnnounced() {
+		return "an op waits for its turn after its announcement, where a no can't stop it"
+	}
+	return ""
+}
+
+// judgeAnnouncement looks at what a job has when it appends a record.
+func (w *world) judgeAnnouncement(r op.Record, has possession) string {
+	switch {
+	case r.Type != "OpLaunching":
+	case !has.locked:
+		return "an op is announced without its target's lock"
+	case !has.hasTurn && !w.bounds.shared:
+		return "an op is announced without its turn"
+	case has.permitAge > timing.StaleLook/2 || has.surveyAge > timing.StaleSurvey:
+		return "an op is announced on what it read before its wait for a turn"
 	}
 	return ""
 }
@@ -123,6 +150,8 @@ func (w *world) judgeEnd(s *state) (end, wrong string) {
 		}
 	case last.Type == "OpFenceReleased" || last.Effect == "none":
 		end += "had no effect"
+	case last.Type == "OpVoided":
+		end += "voided"
 	case last.Effect == "partial":
 		end += "half done"
 	default:

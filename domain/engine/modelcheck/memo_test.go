@@ -43,16 +43,20 @@ type memo struct {
 	records  []op.Record
 	facts    []fact // how the judge reads them
 	byRecord map[string]uint16
-	appends  map[uint32]uint16 // the record that a job is about to append
-	ops      map[string]op.Op  // by stream
+	appends  map[uint32]uint16   // the record that a job is about to append
+	ops      map[string]op.Op    // by stream
+	voids    map[string][]uint16 // by stream
 
 	drawing    *jobState // the job that is being stepped
+	takesTurns bool      // each attempt has its own token, as in the service
 	sameClaims bool      // a flaw: all claims are equal
 }
 
 // A jobState is a job and the command that it waits for. Jobs are values, so a copy is a
 // branch of its history.
 type jobState struct {
+	possession
+
 	job   job.Job
 	cmd   job.Command
 	seed  uint8 // of its claims: no two jobs of a history have the same
@@ -79,7 +83,7 @@ func newMemo(tb testing.TB, class op.Class) *memo {
 	m := &memo{
 		policy: enginetest.Policy(tb), order: enginetest.NewOrder(tb, enginetest.Of(class), now),
 		jobs: make([]jobState, 1), byFingerprint: make(map[string]uint32), next: make(map[input]uint32), begun: make(map[string]uint32),
-		byRecord: make(map[string]uint16), appends: make(map[uint32]uint16), ops: make(map[string]op.Op),
+		byRecord: make(map[string]uint16), appends: make(map[uint32]uint16), ops: make(map[string]op.Op), voids: make(map[string][]uint16),
 	}
 	if m.nonce = m.order.Nonce; m.nonce == "" {
 		// Each submission of a benign class is an op of its own. A world follows the first one.
@@ -106,7 +110,9 @@ func (m *memo) submit(instance int, seed uint8) uint32 {
 			Intent: m.order.Intent, Envelope: m.order.Envelope, SubmittedBy: m.order.Caller,
 			Recycling: enginetest.RecyclingFor(m.order.Intent), Pinning: m.order.Intent.Class.ChangesPin(),
 		}
-		return job.New(identity(instance, 0), timing, m.draw, sub)
+		j := job.New(identity(instance, 0), timing, m.draw, sub)
+		j.TakesTurns = m.takesTurns
+		return j
 	})
 }
 
@@ -129,13 +135,20 @@ func (m *memo) begin(key string, seed uint8, newJob func() *job.Job) uint32 {
 
 // step returns a job's next state after a result.
 func (m *memo) step(id uint32, what string, result job.Result) uint32 {
+	return m.stepAfter(0, id, what, result)
+}
+
+// stepAfter is step for a result that the job has waited for.
+func (m *memo) stepAfter(waited time.Duration, id uint32, what string, result job.Result) uint32 {
 	in := input{id, what}
 	if to, ok := m.next[in]; ok {
 		return to
 	}
 	s := m.jobs[id]
 	m.drawing = &s
+	s.reads += waited
 	s.cmd = s.job.Step(s.now(), result)
+	s.note(result, waited)
 	if end, ok := s.cmd.(job.Finish); ok && strings.HasPrefix(end.Answer.Detail, "internal error") {
 		panic(end.Answer.Detail) // the service survives this bug, so no invariant would reveal it
 	}
@@ -198,9 +211,11 @@ func keyOf(stream []uint16) string {
 }
 
 // fingerprint is equal for two jobs if and only if they behave alike from now on. It covers every
-// field of the job and its command, except times and those that are equal in all jobs of a memo.
+// field of the job and its command, except times and those that are equal in all jobs of a memo. The ages in
+// its possession stand for the times.
 func fingerprint(s *jobState) string {
 	b := append(make([]byte, 0, 1024), s.seed, s.draws)
+	b = encode(b, reflect.ValueOf(s.possession))
 	b = encode(b, reflect.ValueOf(&s.job).Elem())
 	return string(encode(b, reflect.ValueOf(&s.cmd).Elem()))
 }
@@ -216,6 +231,7 @@ var encodings = map[reflect.Type]encoding{
 	reflect.TypeFor[time.Time]():            {same: true},
 	reflect.TypeFor[job.Submission]():       {same: true},
 	reflect.TypeFor[journal.Intervals]():    {same: true},
+	reflect.TypeFor[signedop.Document]():    {same: true},
 	reflect.TypeFor[gate.Decision]():        {same: true},
 	reflect.TypeFor[*gate.Policy]():         {isSet: true},
 	reflect.TypeFor[*gate.Authenticated]():  {isSet: true},

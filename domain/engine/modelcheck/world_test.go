@@ -31,7 +31,7 @@ type bounds struct {
 type faults [kinds]uint8
 
 const (
-	anyFault   = iota // one of those below, except delivered
+	anyFault   = iota // one of those below, up to undoing
 	crash             // an instance dies
 	stop              // an instance stops
 	takeover          // an instance takes over while the leader lives
@@ -39,11 +39,16 @@ const (
 	refusal           // the store refuses an append, or the host a request, for reasons of its own
 	launch            // a launch or its answer is lost, or a fence's write is late
 	question          // a question isn't answered, or a fence can't be raised
+	silence           // the host doesn't answer a run until that lets go of its op
+	queue             // a job has to wait for its turn
 	forgetting        // the host forgets a task, or never lists it
 	lifting           // people lift a fence's protection
 	others            // other people do what the op is to do
 	undoing           // and undo it
 	delivered         // a launch is delivered twice
+	wait              // people make the guest wait for the day of another request
+	keep              // people keep the guest
+	no                // people say no to the op
 	kinds
 )
 
@@ -53,7 +58,7 @@ func (b bounds) String() string {
 		if n > 0 {
 			s += fmt.Sprintf(", %s %d", []string{
 				"any fault", "crash", "stop", "takeover", "store", "refusal", "launch",
-				"question", "forgetting", "lifting", "others", "undoing", "delivered twice",
+				"question", "silence", "queue", "forgetting", "lifting", "others", "undoing", "delivered twice", "wait", "keep", "no",
 			}[kind], n)
 		}
 	}
@@ -61,7 +66,7 @@ func (b bounds) String() string {
 }
 
 func (s *state) may(kind int) bool {
-	return s.left[kind] > 0 || (s.left[anyFault] > 0 && kind != delivered)
+	return s.left[kind] > 0 || (s.left[anyFault] > 0 && kind <= undoing)
 }
 
 // happens counts a fault.
@@ -91,11 +96,20 @@ const (
 	hostHoldsLonger                     // the host holds an accepted request longer than writ waits
 	liftsLate                           // an instance pauses between its leadership check and the write that lifts
 	liftsEarly                          // people lift the protection while a request is accepted
+	recordLacksKeep                     // the read of the guest's record misses its keep
+	newWaitIsMissed                     // the read after the announcement misses a wait
+	keepIgnoresLock                     // a keep is recorded while a job has the target
+	keepIgnoresParkedOp                 // a keep is recorded while the request of a parked op may still act
+	keepsBeforeRecovery                 // a new leader records a keep before it has taken up what is in flight
+	lateNoIsMissed                      // the read of the late noes finds none
+	noReadsOnce                         // a late no doesn't read the op again once it is on record
+	turnHidesWait                       // the job isn't told that it has waited for its turn
 )
 
 // newWorld returns a world. Worlds with the same class, kind of token, and flaw can share a memo.
 func newWorld(m *memo, b bounds, f flaw) *world {
 	m.sameClaims = f == sameClaims
+	m.takesTurns = !b.shared
 	return &world{memo: m, rules: rules{class: m.order.Class, shared: b.shared, flaw: f}, bounds: b}
 }
 
@@ -111,6 +125,9 @@ type state struct {
 	disturbed bool // recovery may have given up because of a fault, and not because of what it found
 	left      faults
 	wrong     string // what the judge found
+
+	people      people
+	firstBarred uint8 // the first attempt that must not be sent, as people were promised; 0: none
 }
 
 // An ack is a confirmed claim.
@@ -123,6 +140,7 @@ type instance struct {
 	recovers  uint8 // the attempt that it last began to recover
 	queued    uint8 // length of the op's stream when recovery left the op to people
 	rechecked bool  // recovery has looked at the op again after that
+	blockedBy uint8 // the attempt that a job has left in flight while it may still act. Only a keep asks for that
 	submitted uint8
 	passes    uint8
 	jobs      [3]activeJob // two submissions and a recovery
@@ -160,7 +178,7 @@ func (s *state) key() stateKey {
 	b = append(b, byte(len(s.leads)))
 	b = append(b, s.leads...)
 	for _, p := range s.instances {
-		b = append(b, p.epoch, bit(p.ready), bit(p.stopping), bit(p.rechecked), p.recovers, p.queued, p.submitted, p.passes)
+		b = append(b, p.epoch, bit(p.ready), bit(p.stopping), bit(p.rechecked), p.recovers, p.queued, p.blockedBy, p.submitted, p.passes)
 		for _, j := range p.jobs {
 			b = binary.LittleEndian.AppendUint32(b, j.job)
 			b = append(b, j.stage, j.request)
@@ -179,6 +197,8 @@ func (s *state) key() stateKey {
 	for _, a := range s.acks {
 		b = append(b, a.revision, a.seed)
 	}
+	p := s.people
+	b = append(b, bit(p.waits), p.waitAfter, bit(p.kept), bit(p.lateNo), byte(p.no), p.noRead, s.firstBarred, bit(h.spared))
 	b = append(b, s.left[:]...)
 	return stateKey{maphash.Bytes(seeds[0], b), maphash.Bytes(seeds[1], b)}
 }
@@ -226,7 +246,7 @@ func (w *world) branches(s *state) (all []branch, underWay bool) {
 	for p := range s.instances {
 		for j := range s.instances[p].jobs {
 			if s.instances[p].jobs[j].job != 0 {
-				w.goOn(turn{w, s, p, j, add})
+				w.goOn(mover{w, s, p, j, add})
 			}
 		}
 		w.takeUp(s, p, add)
@@ -239,6 +259,7 @@ func (w *world) branches(s *state) (all []branch, underWay bool) {
 		w.instanceMay(s, p, add)
 	}
 	w.hostFaults(s, add)
+	w.peopleMay(s, add)
 	return all, underWay
 }
 

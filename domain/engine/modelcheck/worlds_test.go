@@ -38,16 +38,17 @@ func TestAnyFaultForEveryClass(t *testing.T) {
 			if slowtest.LongWanted() {
 				own, shared = faults{anyFault: 2}, faults{anyFault: 2}
 			}
-			check(t, newMemo(t, c), bounds{submit: [2]uint8{1, 0}, lifts: true, passes: 1, faults: own})
-			check(t, newMemo(t, c), bounds{submit: [2]uint8{1, 0}, shared: true, passes: 1, faults: shared})
+			check(t, newMemo(t, c), bounds{submit: alone, lifts: true, passes: 1, faults: own})
+			check(t, newMemo(t, c), bounds{submit: alone, shared: true, passes: 1, faults: shared})
 		})
 	}
 }
 
-// Two submissions of one writ, to one instance or to two that take over from each other.
+// One submission of a writ, or two: to one instance, or to two that take over from each other.
 var (
-	one = [2]uint8{2, 0}
-	two = [2]uint8{1, 1}
+	alone = [2]uint8{1, 0}
+	one   = [2]uint8{2, 0}
+	two   = [2]uint8{1, 1}
 )
 
 var quickWorlds = map[op.Class][]bounds{
@@ -108,7 +109,7 @@ var largeWorlds = map[op.Class][]bounds{
 		{submit: two, passes: 1, faults: faults{takeover: 1, launch: 1, others: 1, undoing: 1}},
 	},
 	op.GuestStart: {
-		{submit: [2]uint8{1, 0}, passes: 1, faults: faults{takeover: 1, store: 1, launch: 1, others: 1}},
+		{submit: alone, passes: 1, faults: faults{takeover: 1, store: 1, launch: 1, others: 1}},
 	},
 }
 
@@ -132,9 +133,75 @@ func TestTwoSubmissionsOfOneWrit(t *testing.T) {
 	}
 }
 
+// checkByLevel plays the slow worlds of a class, and adds the long ones if that level is wanted.
+func checkByLevel(t *testing.T, c op.Class, slow []bounds, long ...bounds) {
+	t.Helper()
+	t.Run(string(c), func(t *testing.T) {
+		worlds := slow
+		if slowtest.LongWanted() {
+			worlds = slices.Concat(slow, long)
+		}
+		for _, b := range worlds {
+			check(t, newMemo(t, c), b)
+		}
+	})
+}
+
+// takeData are the classes that a wait holds and a keep bars.
+var takeData = []op.Class{
+	op.GuestDestroy, op.RestoreOverwrite, op.SnapshotRollback, op.SnapshotDelete, op.VolumeDelete, op.BackupDelete, op.StorageWipe,
+}
+
+func TestKeepAtEveryStep(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for _, c := range append(slices.Clip(takeData), op.GuestSetAside) {
+		checkByLevel(t, c, []bounds{{submit: alone, faults: faults{keep: 1, question: 1}}},
+			bounds{submit: alone, lifts: true, passes: 1, faults: faults{keep: 1, anyFault: 1}},
+			bounds{submit: alone, shared: true, passes: 1, faults: faults{keep: 1, anyFault: 1}},
+		)
+	}
+	checkByLevel(t, op.GuestDestroy, []bounds{{submit: alone, faults: faults{keep: 1, launch: 1, takeover: 1}}},
+		bounds{submit: one, lifts: true, faults: faults{keep: 1, crash: 1, launch: 1}},
+		bounds{submit: two, faults: faults{keep: 1, takeover: 1, launch: 1}},
+	)
+}
+
+func TestWaitAtEveryStep(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for _, c := range takeData {
+		checkByLevel(t, c, []bounds{{submit: alone, faults: faults{wait: 1, question: 1}}},
+			bounds{submit: alone, lifts: true, faults: faults{wait: 1, anyFault: 1}},
+		)
+	}
+	checkByLevel(t, op.GuestDestroy, []bounds{{submit: one, faults: faults{wait: 1, keep: 1}}})
+}
+
+func TestNoAtEveryStep(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	checkByLevel(t, op.GuestDestroy, []bounds{{submit: one, faults: faults{no: 1, question: 1}}},
+		bounds{submit: alone, lifts: true, passes: 1, faults: faults{no: 1, anyFault: 1}},
+		bounds{submit: one, lifts: true, faults: faults{no: 1, crash: 1, launch: 1}},
+		bounds{submit: one, faults: faults{no: 1, store: 1}},
+		bounds{submit: one, shared: true, faults: faults{no: 1, launch: 1, question: 1}},
+		bounds{submit: two, faults: faults{no: 1, takeover: 1}},
+	)
+}
+
+func TestWaitsForATurn(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	checkByLevel(t, op.GuestDestroy, []bounds{
+		{submit: alone, faults: faults{queue: 2, question: 1}},
+		{submit: alone, faults: faults{queue: 1, no: 1, keep: 1, stop: 1}},
+	}, bounds{submit: two, faults: faults{queue: 1, takeover: 1}})
+}
+
+func TestRunLetsGoOfSilentHost(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	check(t, newMemo(t, op.GuestDestroy), bounds{submit: one, faults: faults{silence: 1, keep: 1}})
+}
+
 // If a world is wrong in one thing, the judge finds it.
 func TestFlawsAreFound(t *testing.T) {
-	alone := [2]uint8{1, 0}
 	canStillAct := "without effect, but its request can still have one"
 	for name, x := range map[string]struct {
 		flaw   flaw
@@ -200,9 +267,35 @@ func TestFlawsAreFound(t *testing.T) {
 	}
 }
 
+// If a world is wrong in how it treats people or turns, the judge finds it.
+func TestBrokenPromisesAreFound(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const sent, acted = "people have stopped it in time", "had an effect after people had kept the guest"
+	for name, x := range map[string]struct {
+		flaw   flaw
+		bounds bounds
+		want   string
+	}{
+		"record lacks the keep":          {recordLacksKeep, bounds{submit: alone, faults: faults{keep: 1}}, sent},
+		"new wait is missed":             {newWaitIsMissed, bounds{submit: alone, faults: faults{wait: 1}}, sent},
+		"keep ignores the lock":          {keepIgnoresLock, bounds{submit: alone, faults: faults{keep: 1}}, sent},
+		"keep ignores a parked op":       {keepIgnoresParkedOp, bounds{submit: alone, faults: faults{keep: 1, silence: 1}}, acted},
+		"keep comes before the recovery": {keepsBeforeRecovery, bounds{submit: alone, faults: faults{keep: 1, crash: 1}}, acted},
+		"late no is missed":              {lateNoIsMissed, bounds{submit: one, faults: faults{no: 1}}, sent},
+		"late no reads the op only once": {noReadsOnce, bounds{submit: one, faults: faults{no: 1}}, sent},
+		"turn hides its wait":            {turnHidesWait, bounds{submit: alone, faults: faults{queue: 1}}, "before its wait for a turn"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if r := newWorld(newMemo(t, op.GuestDestroy), x.bounds, x.flaw).explore(); !strings.Contains(r.wrong, x.want) {
+				t.Fatalf("got %v after %d states, want %q", r, r.states, x.want)
+			}
+		})
+	}
+}
+
 // docs/robustness.md excludes requests that are delivered twice. -v shows the shortest history.
 func TestRequestsDeliveredTwiceAreNotCovered(t *testing.T) {
-	r := newWorld(newMemo(t, op.GuestDestroy), bounds{submit: [2]uint8{1, 0}, faults: faults{delivered: 1}}, 0).explore()
+	r := newWorld(newMemo(t, op.GuestDestroy), bounds{submit: alone, faults: faults{delivered: 1}}, 0).explore()
 	if !strings.Contains(r.wrong, "without effect") {
 		t.Fatalf("got %v, want an effect against the record. If that can't happen any more, change docs/robustness.md", r)
 	}

@@ -49,6 +49,50 @@ var mistakes = []mistake{
 		test: "TestLaterAttemptChecksForALateNo",
 	},
 
+	// The model check follows a keep, a wait, a no and the turns.
+	{
+		is:   "modeled job doesn't read its guest's record",
+		cost: "a file that was signed before people kept the guest destroys it",
+		in:   "job.readGuestRecord", change: alwaysFalse("dependsOnGuestRecord"),
+		test: "TestKeepAtEveryStep",
+	},
+	{
+		is:   "modeled job takes an unreadable record for an empty one",
+		cost: "one failed read of the ledger destroys a kept guest",
+		in:   "job.onLookGuestRecord", change: alwaysFalse("Err"),
+		test: "TestKeepAtEveryStep",
+	},
+	{
+		is:   "modeled job ignores a new wait",
+		cost: "a guest is destroyed a moment after people were told that it waits",
+		in:   "job.onNewWaits", change: alwaysFalse("Name"),
+		test: "TestWaitAtEveryStep",
+	},
+	{
+		is:   "modeled job ignores a late no",
+		cost: "a repeat runs a writ that people have declined",
+		in:   "job.onLateNoes", change: alwaysFalse("Noes"),
+		test: "TestNoAtEveryStep",
+	},
+	{
+		is:   "modeled job ignores a no after it was held up",
+		cost: "an op that the ledger has delayed is sent long after people have declined it",
+		in:   "job.onHeldUp", change: alwaysFalse("Noes"),
+		test: "TestNoAtEveryStep",
+	},
+	{
+		is:   "modeled job takes no turn",
+		cost: "a whole batch is announced at once, and then no cancellation stops it",
+		in:   "job.takeTurn", change: alwaysTrue("TakesTurns"),
+		test: "TestWaitsForATurn",
+	},
+	{
+		is:   "modeled job keeps the gate's decision from before its turn",
+		cost: "an op runs on a guest that left its role's pool while the op waited",
+		in:   "job.onTurn", change: alwaysFalse("isPermitOld"),
+		test: "TestWaitsForATurn",
+	},
+
 	// The announcement comes before the launch, and both are on disk.
 	{
 		is:   "request is sent before its announcement is durable",
