@@ -50,6 +50,7 @@ roles:
     quorum: 1
     max_lifetime: 24h
     requester_counts: true
+    resolve: true
     allow:
       - classes: [guest-destroy, guest-stop]
         on: {vmids: [100-199]}
@@ -230,6 +231,11 @@ func TestDoctorFindings(t *testing.T) {
 			},
 			console.ExitFailed, "privileges fail",
 			[]string{"Sys.Audit on / for writ@pve!writ", "all tasks"},
+		},
+		"no role that settles": {
+			func(w *servicetest.World) { replaceIn(w, "policy.yaml", "    resolve: true\n", "") },
+			console.ExitOK, "policy warn",
+			[]string{"no role can settle an op", "add resolve: true"},
 		},
 		"a privilege too much": {
 			func(w *servicetest.World) { w.Sim.AddRole("WritLookPools", "Pool.Audit", "Pool.Allocate") },

@@ -27,7 +27,7 @@ func DescribeDecision(w io.Writer, d signedop.Document, inAll string, now time.T
 	if d.NotBefore.Sub(now) > gate.MaxClockSkew {
 		describeTerm(w, "Not before", console.Time(d.NotBefore))
 	}
-	describeWhen(w, d, now)
+	describeWhen(w, nil, d, now)
 }
 
 // DescribeIdentifiers prints the members of a writ that DescribeDecision leaves out.

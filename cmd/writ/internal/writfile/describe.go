@@ -20,7 +20,10 @@ import (
 
 // Describe prints a writ in plain words: the target, what will be lost, and the conditions.
 // signedop has rejected control and invisible characters.
-func Describe(w io.Writer, d signedop.Document, now time.Time) {
+func Describe(w io.Writer, d signedop.Document, now time.Time) { DescribeUnder(w, nil, d, now) }
+
+// DescribeUnder is Describe for a signer who may have read the policy. Nil means that the policy is unknown.
+func DescribeUnder(w io.Writer, policy *gate.Policy, d signedop.Document, now time.Time) {
 	headline, losses := inWords(d)
 	fmt.Fprintf(w, "  %s\n", headline)
 	describeLosses(w, d, losses)
@@ -30,7 +33,7 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	describeOldValues(w, d.Params)
 	fmt.Fprintln(w)
 	describeOrigin(w, d.Reason, d.RequestedBy, d.Role, d.Audience)
-	describeWhen(w, d, now)
+	describeWhen(w, policy, d, now)
 	describeValidity(w, d, now)
 }
 
@@ -70,7 +73,7 @@ func hasConditions(d signedop.Document) bool {
 }
 
 // describeWhen prints what comes before the operation, and whether it can be undone.
-func describeWhen(w io.Writer, d signedop.Document, now time.Time) {
+func describeWhen(w io.Writer, policy *gate.Policy, d signedop.Document, now time.Time) {
 	if d.StandingOrder != "" {
 		describeTerm(w, "Under", "standing order "+d.StandingOrder.Short()+", which people have signed in its place")
 	}
@@ -82,7 +85,7 @@ func describeWhen(w io.Writer, d signedop.Document, now time.Time) {
 	} else if d.SetAside != "" {
 		describeTerm(w, "Recycle bin", "it waits there first, and can be kept until it is destroyed")
 	}
-	describeTerm(w, "Data is lost", withoutBin(d, now))
+	describeTerm(w, "Data is lost", withoutBin(policy, d, now))
 }
 
 func describeValidity(w io.Writer, d signedop.Document, now time.Time) {
@@ -98,22 +101,34 @@ func describeValidity(w io.Writer, d signedop.Document, now time.Time) {
 // NoRecycleBin tells a signer that an operation takes data that can't be brought back. Describe prints it where it applies.
 const NoRecycleBin = "at once, no recycle bin"
 
-// WarnOfNoUndo prints a banner if a writ takes data past the recycle bin.
-func WarnOfNoUndo(w io.Writer, d signedop.Document) {
-	if request.HasNoUndo(d) {
+// mayHaveBin reports whether a signer may count on a recycle bin. Only a policy that was read rules that out.
+func mayHaveBin(policy *gate.Policy) bool { return policy == nil || policy.Document().HasUndo() }
+
+// WarnOfNoUndo prints a banner if a writ takes data past the recycle bin. The policy is nil if it is unknown.
+func WarnOfNoUndo(w io.Writer, policy *gate.Policy, d signedop.Document) {
+	switch {
+	case !request.HasNoUndo(d):
+	case !mayHaveBin(policy):
+		fmt.Fprint(w, "  *** Once this has run, it can't be undone ***\n")
+	default:
 		fmt.Fprintf(w, "  *** %s: once this has run, it can't be undone ***\n", request.NoBinLabel)
 	}
 }
 
 // withoutBin says when a writ takes data past the recycle bin; empty if it doesn't.
-func withoutBin(d signedop.Document, now time.Time) string {
-	switch {
-	case !request.HasNoUndo(d):
+func withoutBin(policy *gate.Policy, d signedop.Document, now time.Time) string {
+	if !request.HasNoUndo(d) {
 		return ""
-	case d.NotBefore.Sub(now) > gate.MaxClockSkew:
-		return "on its day, no recycle bin"
 	}
-	return NoRecycleBin
+
+	when := "at once"
+	if d.NotBefore.Sub(now) > gate.MaxClockSkew {
+		when = "on its day"
+	}
+	if !mayHaveBin(policy) {
+		return when
+	}
+	return when + ", no recycle bin"
 }
 
 // describeOrigin prints members that all kinds of documents have.

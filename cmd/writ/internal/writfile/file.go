@@ -175,7 +175,7 @@ func (f *File) Namespace() string { return f.kind().namespace }
 func (f *File) Describe(w io.Writer, now time.Time) {
 	switch {
 	case f.Order != nil:
-		WarnOfNoUndo(w, f.Order.UnverifiedDocument())
+		WarnOfNoUndo(w, nil, f.Order.UnverifiedDocument())
 		Describe(w, f.Order.UnverifiedDocument(), now)
 	case f.Resolution != nil:
 		DescribeResolution(w, f.Resolution.UnverifiedResolution(), now)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/checkup"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -124,6 +125,9 @@ func warningsAbout(policy *gate.Policy, now time.Time) []string {
 	all := append(policy.Warnings(), policy.Shortages(now)...)
 	for _, undercut := range doc.Undercuts() {
 		all = append(all, undercut+": demand as much in the weaker role, or take that out of it")
+	}
+	if checkup.LacksSettling(doc) {
+		all = append(all, checkup.NoSettling+": "+checkup.AddSettling)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(doc.Roles)) {

@@ -126,7 +126,7 @@ func (v *review) plan() op.Plan {
 func (v *review) printWarnings(w io.Writer) {
 	plan := v.plan()
 	if v.said.IsWaiting() {
-		writfile.WarnOfNoUndo(w, v.order)
+		writfile.WarnOfNoUndo(w, nil, v.order)
 	}
 	if v.differs != "" {
 		fmt.Fprintf(w, "\n  DON'T SIGN: %s.\n", v.differs)

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/asof"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -42,6 +43,8 @@ type status struct {
 	Attention []httpapi.AttentionEntry `json:"attention"`
 	// Unknown names the members whose lists couldn't be read. Their values mean nothing.
 	Unknown []string `json:"unknown,omitempty"`
+
+	lacksUndo bool // the policy was read, and none of its rules has undo
 }
 
 func newStatusCmd(a *app) *cobra.Command {
@@ -100,6 +103,7 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 		queue   ops.Recovery
 		open    []requests.OpRequest
 		list    requests.RecycledList
+		policy  *gate.Policy // nil if it can't be read
 		reads   sync.WaitGroup
 
 		sessionErr, queueErr, openErr, listErr error
@@ -110,6 +114,7 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	reads.Go(func() { queue, queueErr = c.Recovery(ofLedger) })
 	reads.Go(func() { open, openErr = c.OpenRequests(ofLedger) })
 	reads.Go(func() { list, listErr = c.Bin(ofLedger) })
+	reads.Go(func() { policy, _ = c.WholePolicy(ofLedger) }) // it only shortens the text
 	said, saidErr := c.API().Status(ctx)
 	s := &status{Problems: []string{}, ToApprove: []requests.OpRequest{}, Bin: []requests.RecycledGuest{}}
 	s.addAttention(said, saidErr)
@@ -136,6 +141,7 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	s.unread(listBin, "the recycle bin", listErr)
 	s.Bin = append(s.Bin, list.Guests...)
 	s.Coming = list.Coming
+	s.lacksUndo = policy != nil && !policy.Document().HasUndo()
 	if list.Unreadable > 0 && len(list.Guests) == 0 { // the service's list says why
 		s.Unknown = append(s.Unknown, listBin)
 	}
@@ -276,6 +282,9 @@ func (s *status) binText(w io.Writer) {
 	if slices.Contains(s.Unknown, listBin) {
 		fmt.Fprint(w, "\nWhat is in the recycle bin is unknown.\n")
 		return
+	}
+	if len(s.Bin) == 0 && s.lacksUndo && !s.Partial {
+		return // the site doesn't use the recycle bin
 	}
 	if len(s.Bin) == 0 {
 		fmt.Fprintf(w, "\n%s\n", emptyBinText(s.Partial))

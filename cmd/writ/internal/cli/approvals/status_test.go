@@ -50,6 +50,55 @@ func TestStatusDoesNotWaitForLedgerThatIsDown(t *testing.T) {
 	})
 }
 
+func TestStatusOnlyOmitsRecycleBinThatIsKnownToBeUnused(t *testing.T) {
+	policyWith := func(undo string) string {
+		return `{"serial": 1, "policy": {"version": 1,
+			"people": {"alice": {"keys": [
+				{"key": "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFZD6LgOirRx7NBlz7Kr0VdA53qcMU8dsA5ydHvqab8W", "format": "ssh"}]}},
+			"roles": {"operator": {"holders": ["alice"], "quorum": 1, "requester_counts": true, "max_lifetime": "1h",
+				"allow": [{"classes": ["guest-destroy"], "on": {"vmids": ["100"]}` + undo + `}]}}}}`
+	}
+	plain := policyWith("")
+
+	for name, tt := range map[string]struct{ policy, bin, want string }{ // an empty answer fails
+		"no undo":           {plain, `{}`, ""},
+		"undo":              {policyWith(`, "undo": "14d"`), `{}`, "The recycle bin is empty"},
+		"unread policy":     {"", `{}`, "The recycle bin is empty"},
+		"unread list":       {plain, "", "What is in the recycle bin is unknown"},
+		"unreadable guest":  {plain, `{"unreadable": 1}`, "What is in the recycle bin is unknown"},
+		"guest from before": {plain, `{"guests": [{"name": "web-1"}]}`, "1 guest is in the recycle bin"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubbletest.Run(t, func(t *testing.T) {
+				answers := map[string]string{"/v1/policy/document": tt.policy, "/v1/bin": tt.bin}
+				service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					w.Header().Set("Content-Type", "application/json")
+					switch answer, ok := answers[r.URL.Path]; {
+					case !ok:
+						fmt.Fprint(w, `{}`)
+					case answer == "":
+						w.WriteHeader(http.StatusInternalServerError)
+					default:
+						fmt.Fprint(w, answer)
+					}
+				}))
+
+				s, err := readStatus(t.Context(), &apiclient.Client{Base: service.URL, HTTP: http.DefaultClient})
+				if err != nil {
+					t.Fatal(err)
+				}
+				var screen writtest.Screen
+				s.text(&screen)
+
+				got := screen.String()
+				if strings.Contains(got, "recycle bin") != (tt.want != "") || !strings.Contains(got, tt.want) {
+					t.Errorf("want %q about the recycle bin, got:\n%s", tt.want, got)
+				}
+			})
+		})
+	}
+}
+
 func TestSuggestionIsNoProblem(t *testing.T) {
 	s := status{OK: true}
 	s.addAttention(httpapi.ServiceStatus{Attention: []httpapi.AttentionEntry{{Level: "suggestion", Text: "New", Remedy: "Try it"}}}, nil)

@@ -74,6 +74,9 @@ func (dr *doctor) checkPolicy() []Finding {
 	for _, undercut := range doc.Undercuts() {
 		d.add(Warn, "policy", "take that out of the weaker role in "+path+", and reload the service", "%s", undercut)
 	}
+	if checkup.LacksSettling(doc) {
+		d.add(Warn, "policy", checkup.AddSettling+" in "+path+", and reload the service", "%s", checkup.NoSettling)
+	}
 	dr.warnOfMissingTopics(d, doc)
 	return d.Checks
 }

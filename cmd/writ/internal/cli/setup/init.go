@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 const policyName = "policy.yaml"
@@ -23,8 +24,9 @@ type initResult struct {
 	Host     string `json:"host,omitempty"`   // address of its API, if it is known
 	Person   string `json:"person,omitempty"` // who may order alone
 
-	ordersAlone string // a sentence that says who may order alone
-	simulated   bool   // the host is simulated and ready
+	ordersAlone string     // a sentence that says who may order alone
+	classes     []op.Class // that the policy allows
+	simulated   bool       // the host is simulated and ready
 
 	ledgerWasThere bool
 }
@@ -115,6 +117,7 @@ func (m initResult) text(w io.Writer) {
 	if m.ordersAlone != "" {
 		fmt.Fprintf(w, "%s\nTo require two signatures, follow the comments in %s. Do that before others rely on writ.\n\n", m.ordersAlone, m.Policy)
 	}
+	m.classesText(w)
 	fmt.Fprintf(w, "Next:\n")
 	for i, step := range m.next() {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, step)

@@ -56,7 +56,9 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (initResu
 	if err := in.writeFiles(first); err != nil {
 		return initResult{}, err
 	}
-	return in.result, nil
+
+	in.result.classes, err = allowedClasses(in.result.Policy)
+	return in.result, err
 }
 
 // readPerson returns the person that --key, --person and --recycle-bin describe. Without --key, the result is empty.

@@ -214,9 +214,10 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 		return err
 	}
 
-	writfile.WarnOfNoUndo(a.Err, d)
+	policy := policyOfHost(f.site)
+	writfile.WarnOfNoUndo(a.Err, policy, d)
 	fmt.Fprint(a.Err, "\nRead this before you sign it. Once it has run, the losses can't be undone.\n\n")
-	writfile.Describe(a.Err, d, a.Now())
+	writfile.DescribeUnder(a.Err, policy, d, a.Now())
 	for _, o := range obstacle {
 		fmt.Fprintf(a.Err, "\n  Note: %s.\n", console.Plain(o))
 	}
