@@ -338,26 +338,6 @@ func TestLogKeysStay(t *testing.T) {
 	}
 }
 
-func TestManualRunsTheThreeMainClasses(t *testing.T) {
-	slowtest.OnlyInCI(t)
-	t.Parallel()
-	needTools(t, "bash", "curl")
-	_, section, _ := strings.Cut(read(t, filepath.Join(repository, "docs", "classes.md")), "\n## Try the three main classes\n")
-	_, block, _ := strings.Cut(section, "\n```\n")
-	block, _, _ = strings.Cut(block, "```\n")
-	block = strings.ReplaceAll(block, "127.0.0.1:7426", porttest.Free(t))
-
-	said := runInShell(t, block+"curl -s $sim/sim/effects\n")
-	for _, once := range []string{
-		`succeeded .* 1 +guest-destroy `, `succeeded .* 1 +storage-wipe `, `succeeded .* 1 +restore-overwrite `,
-		`"guest-destroyed"`, `"pool-destroyed"`, `"guest-restored"`, `(?m)^SOUND`,
-	} {
-		if n := len(regexp.MustCompile(once).FindAll(said, -1)); n != 1 {
-			t.Errorf("got %s %d times, want once:\n%s", once, n, said)
-		}
-	}
-}
-
 // runInShell runs commands in an empty folder, and stops their background jobs.
 func runInShell(t *testing.T, commands string) []byte {
 	t.Helper()

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -84,35 +83,27 @@ func impatientProxy(t *testing.T, service string) string {
 	return proxy.URL
 }
 
-// ownInstallation ends the part of the guide that runs on the simulator.
-const ownInstallation = "\n## On your own installation\n"
-
-func TestSubmitSubscribeQueryOnTheSimulator(t *testing.T) {
+func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	needTools(t, "bash", "curl")
-	guide, _, _ := strings.Cut(read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md")), ownInstallation)
-	walk, outputs := stepsIn(t, guide)
-	listen := porttest.Free(t)
-	walk = strings.NewReplacer("127.0.0.1:7426", porttest.Free(t), "127.0.0.1:7420", listen).Replace(walk)
+	walk, outputs := stepsIn(t, read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md")))
+	walk = strings.ReplaceAll(walk, "127.0.0.1:7426", porttest.Free(t))
 
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // the guide's loops have no limit
-	defer cancel()
-	shell := exec.CommandContext(ctx, "bash", "-e")
-	shell.Dir = t.TempDir()
-	shell.Env = append(os.Environ(), config.ListenVariable+"="+listen)
-	shell.Stdin = strings.NewReader("trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n" + walk)
-	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) }
-	shell.WaitDelay = 10 * time.Second
-	said, err := shell.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, said)
+	said := string(runInShell(t, walk+"curl -s $sim/sim/effects\nwrit status\n"))
+
+	checkOutputs(t, said, outputs)
+	for _, effect := range []string{`"guest-destroyed"`, `"pool-destroyed"`, `"guest-restored"`} {
+		if n := strings.Count(said, effect); n != 1 {
+			t.Errorf("the host has the effect %s %d times, want once:\n%s", effect, n, said)
+		}
 	}
-
-	checkOutputs(t, string(said), outputs)
+	if strings.Contains(strings.ToLower(said), "recycle bin") {
+		t.Errorf("a command mentions the recycle bin, which this policy lacks:\n%s", said)
+	}
 }
 
-func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
+func TestFirstProgramAsPrinted(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	needTools(t, "bash", "curl", "timeout", "openssl", "node")
 	t.Run("go", func(t *testing.T) {
@@ -127,12 +118,28 @@ func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 	})
 }
 
-// followProgramsGuide pastes the guide's last part. It runs a program in place of one printed command,
-// and leaves out the other language's.
+// programSnippets returns what the manual prints to connect a program, a subscriber and an auditor to an installation.
+func programSnippets(t *testing.T) string {
+	t.Helper()
+	page := func(name string) string { return read(t, filepath.Join(repository, "docs", name)) }
+
+	_, snippets, _ := strings.Cut(page("http.md"), "\n## A first program\n")
+	snippets, _, _ = strings.Cut(snippets, "\n## ")
+
+	for _, snippet := range snippetForm.FindAllString(page("subscribers.md"), -1) {
+		if strings.Contains(snippet, "setup --events") || strings.Contains(snippet, "subscribe-go") {
+			snippets += "\n" + snippet
+		}
+	}
+
+	seals := regexp.MustCompile("sudo writ setup --seals [^`]*").FindString(page("guides/auditors.md"))
+	return snippets + "\n```\n" + seals + "\n```\n"
+}
+
+// followProgramsGuide pastes those snippets. It runs a program in place of one printed command, and leaves out the other language's.
 func followProgramsGuide(t *testing.T, printed, program string, subscribe []string) {
 	t.Helper()
-	guide := read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md"))
-	_, guide, _ = strings.Cut(guide, ownInstallation)
+	guide := programSnippets(t)
 	inNode, subscriber := read(t, filepath.Join(repository, "docs/examples/order-node/order.mjs")), strings.Join(subscribe, " ")
 	authority := filepath.Join(makeSecrets(t), "ca.crt")
 	s := newLonelySite(t, "--no-guest=false", "--recycle-bin", "1s")
