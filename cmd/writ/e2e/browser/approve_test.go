@@ -133,12 +133,13 @@ func (w *four) severalAtOnce(t *testing.T) {
 				const request = await answer.json()
 				request.plan.unknown.push({kind: 'backups', what: 'backups of guest 152', why: 'the storage is disabled'})
 				request.plan.unknown.push({kind: 'refused-guests', what: 'whether its disks are used by lxc/471', why: 'the host refuses to show the configuration'})
+				request.last_backup = {title: 'shop may be left without a backup', text: 'None remains.'}
 				return new Response(JSON.stringify(request))`)
 		}
 		p.clicks("Destroy 3 guests")
 		if i == 1 {
 			p.sees("Of ci-runner-0 and ci-runner-1.", "There may be no backup", "Of ci-runner-2.")
-			p.sees("Not seen: whether its disks are used by lxc/471")
+			p.sees("Not seen: whether its disks are used by lxc/471", "shop may be left without a backup. None remains.")
 		}
 		p.sees("Approve three requests together?", "ci-runner-0", "ci-runner-1", "ci-runner-2",
 			"Show details", "Their branches are merged", "There is no backup")
