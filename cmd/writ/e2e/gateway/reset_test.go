@@ -294,6 +294,7 @@ func TestResetIsBoundToTheGuestThatItFound(t *testing.T) {
 }
 
 func TestLogSaysThatACoveredCallNeedsARead(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		buildLabMachine(w)

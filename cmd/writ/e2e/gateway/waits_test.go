@@ -92,13 +92,19 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 			clocktest.Pass(time.Minute)
 		}, "after 15 minutes"},
 		"its tool stopped polling": {func(*servicetest.World, string) { clocktest.Pass(2 * time.Minute) }, "storage 'nas'"},
+		"its tool only polled the order": {func(w *servicetest.World, _ string) {
+			for range 4 {
+				statusesOfCalls(w)
+				clocktest.Pass(30 * time.Second)
+			}
+		}, "only polling its task counts"},
 		"its tool stopped polling during a restart": {func(w *servicetest.World, _ string) {
 			w.Stop()
 			setOffline(w, false)
 			clocktest.Pass(2 * time.Minute)
 			w.Start()
 			clocktest.Pass(2 * time.Minute)
-		}, "after a restart"},
+		}, "after a restart because its caller stopped waiting"},
 		"writ was down": {func(w *servicetest.World, _ string) {
 			w.Stop()
 			clocktest.Pass(client.CallTimeout)
