@@ -123,7 +123,7 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 	m["template"] = st.Template
 	m["maxmem"] = st.MaxMemory
 	m["maxdisk"] = st.MaxDisk
-	m["maxcpu"], m["uptime"] = 1, int64(0)
+	m["maxcpu"], m["uptime"] = st.MaxCPU, int64(0)
 	if st.Status == "running" {
 		m["uptime"] = max(0, c.s.clock.Now().Unix()-st.Since)
 	}

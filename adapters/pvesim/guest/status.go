@@ -12,6 +12,7 @@ type Status struct {
 	Status    string
 	Template  int
 	MaxMemory int64
+	MaxCPU    int64
 	MaxDisk   int64
 	Since     int64
 }
@@ -73,7 +74,7 @@ func (s *Guests) LastStatus(g *Guest) *Status {
 }
 
 func (g *Guest) status() *Status {
-	st := &Status{Name: g.Title(), Status: "stopped", MaxMemory: g.memory(), MaxDisk: g.rootSize()}
+	st := &Status{Name: g.Title(), Status: "stopped", MaxMemory: g.memory(), MaxCPU: g.cpus(), MaxDisk: g.rootSize()}
 	if g.Running {
 		st.Status, st.Since = "running", g.since
 	}
@@ -90,6 +91,15 @@ func (g *Guest) memory() int64 {
 		mib = n
 	}
 	return mib << 20
+}
+
+// cpus returns the configured number of processors.
+func (g *Guest) cpus() int64 {
+	count := func(key string) int64 { return max(1, cluster.LeadingInt(g.Conf.Values[key])) }
+	if g.Conf.Values["vcpus"] != "" {
+		return count("vcpus")
+	}
+	return count("sockets") * count("cores")
 }
 
 // rootSize returns the size of the first disk in bytes.

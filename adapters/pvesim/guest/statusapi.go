@@ -28,7 +28,7 @@ func listGuests(kind cluster.GuestKind) func(*call) {
 // row returns what the guest lists and status/current share.
 func (g *Guest) row(s *Guests) map[string]any {
 	m := map[string]any{
-		"vmid": g.VMID, "name": g.Title(), "status": "stopped", "cpu": 0, "cpus": max(1, cluster.LeadingInt(g.Conf.Values["cores"])),
+		"vmid": g.VMID, "name": g.Title(), "status": "stopped", "cpu": 0, "cpus": g.cpus(),
 		"mem": 0, "maxmem": g.memory(), "disk": 0, "maxdisk": g.rootSize(), "netin": 0, "netout": 0, "uptime": 0,
 	}
 	if g.Running {
