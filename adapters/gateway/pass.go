@@ -306,10 +306,13 @@ func changedBy(c call.Call) (at op.Target, identity bool) {
 	return at, slices.ContainsFunc(slices.AppendSeq(deletedBy(c), maps.Keys(c.Params)), known)
 }
 
-// deletedBy returns the settings that a call removes. The host splits the list at commas, semicolons, white space and zero bytes.
-func deletedBy(c call.Call) []string {
+// deletedBy returns the settings that a call removes.
+func deletedBy(c call.Call) []string { return listIn(c, "delete") }
+
+// listIn returns the items of a parameter. The host splits a list at commas, semicolons, white space and zero bytes.
+func listIn(c call.Call, name string) []string {
 	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(",;\x00", r) }
-	return strings.FieldsFunc(strings.Join(c.Params["delete"], ","), isSeparator)
+	return strings.FieldsFunc(strings.Join(c.Params[name], ","), isSeparator)
 }
 
 // takenWords are in the host's error for a VMID that another guest has. Some tools treat that as success, and the

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
@@ -56,18 +57,47 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	}
 
 	var result change.Result // without a status: if the client disconnects, the host may still carry out the call
-	defer func() { ended(result) }()
-	result.Status = g.passExplained(w, r, func(a HostAnswer) {
+	var answered change.Result
+	defer func() {
+		ended(result)
+		g.noteChangedGuests(c, answered)
+	}()
+	result.Status = g.passExplained(w, r, c, func(a HostAnswer) {
+		answered = resultOf(a)
 		if failed(a) && old != nil && !maps.Equal(old, g.settings(r, c)) {
 			// The host can answer 400 or 500 after it has written a configuration, so this must not be recorded as failed.
 			ended(change.Result{})
 		}
-		ended(resultOf(a))
+		ended(answered)
 		if then != nil {
 			then(a)
 		}
 	})
 }
+
+// noteChangedGuests reports the guests that a write may have changed. A write that has failed counts too, unless its caller lacked a right.
+func (g *Gateway) noteChangedGuests(c call.Call, answered change.Result) {
+	if isDenial(answered.Status) {
+		return
+	}
+
+	if at, one := guestIn(c); one {
+		g.cfg.NoteCall(at.Guest.VMID, answered.Task != "")
+	}
+	if isPoolPath(c.Path) {
+		for _, member := range listIn(c, "vms") {
+			if vmid, err := strconv.Atoi(member); err == nil {
+				g.cfg.NoteCall(vmid, false)
+			}
+		}
+	}
+}
+
+func isDenial(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden
+}
+
+func isPoolPath(path string) bool { return path == "/pools" || strings.HasPrefix(path, "/pools/") }
 
 func callRecord(r *http.Request, c call.Call, who Caller, old map[string]string) change.Call {
 	user, token, _ := strings.Cut(who.AuthID, "!")

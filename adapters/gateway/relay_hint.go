@@ -14,7 +14,7 @@ import (
 // recognise them.
 func (x *exchange) addHint(resp *http.Response, a HostAnswer) {
 	var body map[string]any
-	if !failed(a) || json.Unmarshal(a.Body, &body, lenient) != nil || body == nil {
+	if !failed(a) || isDenial(resultOf(a).Status) || json.Unmarshal(a.Body, &body, lenient) != nil || body == nil {
 		return
 	}
 

@@ -71,6 +71,7 @@ func (h *Host) PlanSkipping(ctx context.Context, in op.Intent, skip host.Skip) (
 	}
 
 	p.Target.Node, p.Name = seen.Node, seen.Name
+	p.Template = seen.Template && in.Class == op.GuestDestroy
 	l := &planner{host: h.Cluster, in: in, skip: skip, seen: seen, plan: &p}
 	if half {
 		l.unsettled = unsettled.Err

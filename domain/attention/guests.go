@@ -34,7 +34,7 @@ func OfBin(guests []request.Recycled, unreadable int, now time.Time) (all []Entr
 		case s.Guest == bin.StateStranded:
 			e.Kind = Stuck
 			e.Text = name + " is stranded in the recycle bin"
-			e.Remedy = "Keep it, or request it again"
+			e.Remedy = "Keep it, or request it again" + g.Wait.PoolAdvice
 			if s.Damage != nil {
 				e.damagedGuest = g.Guest.VMID
 				e.Text += ". Its destroy has failed, and it may have lost disks or snapshots"

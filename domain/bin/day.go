@@ -80,6 +80,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	move(l.Approved() && g.approvedLate(l.ApprovedAt), afterNotice, MovedByApproval, "it was approved late")
 	move(g.InBin() && g.approvedLate(l.UnfrozenAt), afterNotice, MovedByRelease, "the freeze has just ended")
 	move(g.InBin() && g.approvedLate(l.RelaxedAt), afterNotice, MovedByRelease, "the policy has just lowered its demand for a backup")
+	move(g.approvedLate(l.ReturnedAt), afterNotice, MovedByRelease, "it has just come back to a pool that its order covers")
 	move(lost, now.Add(left), MovedByOutage, "writ was down, so people could not keep it")
 	if e.Cause == "" {
 		return nil

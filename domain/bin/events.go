@@ -134,7 +134,7 @@ const (
 	MovedByUndo     Cause = "longer-undo"
 	MovedByOutage   Cause = "outage"
 	MovedByApproval Cause = "late-approval"
-	MovedByRelease  Cause = "hold-ended" // people have ended a freeze, or relaxed the policy
+	MovedByRelease  Cause = "hold-ended" // people have ended a freeze, relaxed the policy, or moved the guest back to its pool
 )
 
 // The events.
@@ -166,6 +166,8 @@ type (
 	Unchanged struct {
 		Header
 		Check
+
+		Pool *string `json:"pool,omitzero"` // only if the guest has another one now; empty: it is in none
 	}
 	// DayCame records that the guest is approved, and its day has come.
 	DayCame struct{ Header }

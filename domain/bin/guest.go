@@ -69,6 +69,8 @@ type Guest struct {
 
 	Began *Began `json:"began,omitzero"` // while it is entering, that of an earlier order
 	Check Check  `json:"check,omitzero"` // the newest
+	// Move is nil if the guest hasn't changed its pool since its wait began.
+	Move *PoolMove `json:"move,omitzero"`
 	// Restart means that the guest has changed or may have been used, so a new order restarts the waiting period.
 	Restart   bool      `json:"restart,omitzero"`
 	MarkedAt  time.Time `json:"marked_at,omitzero"`
@@ -154,7 +156,7 @@ func (g *Guest) setOrder(n op.Nonce, o Order) error {
 	case !sameStay && !g.MarkedAt.IsZero():
 		return errors.New("the guest has the marks of another stay in the recycle bin")
 	case !sameStay:
-		g.Began = nil
+		g.Began, g.Move = nil, nil
 		g.Autostart = o.Autostart
 		g.RemovedBy = o.AskedBy
 		g.RemovedByTool = o.ByTool
@@ -172,7 +174,7 @@ func (g *Guest) setOrder(n op.Nonce, o Order) error {
 func (g *Guest) applyToOrder(e Event) error {
 	switch e := e.(type) {
 	case *Began:
-		g.Began = e
+		g.Began, g.Move = e, nil
 		g.Check = e.Check
 		g.Restart = false
 		g.MarkedAt = e.MarkedAt
@@ -180,6 +182,9 @@ func (g *Guest) applyToOrder(e Event) error {
 		return g.moveDay(e.Day, e.Terms)
 	case *Unchanged:
 		g.Check, g.Counted = e.Check, journal.Later(g.Counted, e.OffAt)
+		if e.Pool != nil {
+			g.Move = &PoolMove{From: g.Facts().Pool, To: *e.Pool, At: e.At}
+		}
 	case *DayMoved:
 		return g.followMove(e)
 	case *DayCame:

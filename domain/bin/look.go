@@ -28,6 +28,7 @@ type Look struct {
 	Frozen     string    // why nothing may be destroyed unattended
 	UnfrozenAt time.Time // when the last freeze ended
 	RelaxedAt  time.Time // when a policy last demanded less of the overdue guest
+	ReturnedAt time.Time // when the guest came back to a pool by which its order covers it
 
 	// From this process.
 	Halted string    // why nothing may be decided or changed, such as a wrong clock
@@ -60,6 +61,8 @@ type Seen struct {
 
 	At    time.Time // when the look began
 	Facts op.Facts  // only read before the wait begins, and on the day
+	// Pool is only read if the cluster's list shows another one than the record.
+	Pool *string
 	// Obstacles are what would stop the next op: the one that marks the guest, or the order's.
 	Obstacles op.Obstacles
 	// Started is a task that has started or replaced the guest since its last check.

@@ -233,8 +233,8 @@ func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
 	if seen := l.Guest; seen != nil && seen.NodeOff != "" {
 		return g.awaitNode(seen)
 	}
-	if seen := l.Guest; seen != nil && seen.At.After(g.Check.OffAt) && !l.Op.FenceStands() {
-		return record(&Unchanged{Check: seen.check()})
+	if seen := l.Guest; seen != nil && (seen.At.After(g.Check.OffAt) || g.isInOtherPool(seen)) && !l.Op.FenceStands() {
+		return record(g.unchanged(seen))
 	}
 	l.SeenAt = journal.Later(l.SeenAt, g.Check.OffAt)
 	s := g.lookDaily(l, now)

@@ -30,8 +30,8 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 		return Step{Do: Read}
 	case seen.NodeOff != "":
 		return g.awaitNode(seen)
-	case seen.At.Sub(g.Check.OffAt) >= checkEvery/2: // it may be held for days
-		return record(&Unchanged{Check: seen.check()})
+	case seen.At.Sub(g.Check.OffAt) >= checkEvery/2, g.isInOtherPool(seen): // it may be held for days, or be back in its pool
+		return record(g.unchanged(seen))
 	case len(seen.Obstacles) > 0:
 		return held(seen.Obstacles.String())
 	case needsBackup && !l.Backup.searchedSince(seen.At):

@@ -132,8 +132,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		return failIf(seen.Template, "template", "the guest is a template; its snapshots can't be changed")
 	case class.NoClones:
 		// The host would destroy a container up to the volume with linked clones.
-		return failIf(len(seen.Clones) > 0, op.FieldClones,
-			"other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
+		return failIf(len(seen.Clones) > 0, op.FieldClones, "%s", ClonesObstacle(seen.Clones).Text)
 	case class.DisksNotShared:
 		return failIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
 	case class.StrayDisksBesideOwn:
@@ -294,4 +293,10 @@ func adviceForFile(content string) string {
 		return ""
 	}
 	return ", or let tools replace such files: add a rule for the topic files to without_approval in the policy"
+}
+
+// ClonesObstacle returns the obstacle that some linked clones are to the destroy of their template.
+func ClonesObstacle(clones []string) op.Obstacle {
+	return op.Obstaclef(op.FieldClones,
+		"other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(clones))
 }

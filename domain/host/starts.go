@@ -31,4 +31,7 @@ type ListedGuest struct {
 	Node    string
 	Running bool
 	Locked  bool
+	Pool    string
+	// Settings changes with the guest's name, memory, processors, disk size and tags. It is empty while the guest's status is unknown.
+	Settings string
 }

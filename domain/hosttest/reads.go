@@ -91,10 +91,19 @@ func (h *Host) GuestStates(context.Context) (map[int]host.ListedGuest, error) {
 	all := make(map[int]host.ListedGuest, len(h.Guests))
 	for vmid, g := range h.Guests {
 		if g.Found {
-			all[vmid] = host.ListedGuest{Node: g.Node, Running: g.Status == "running", Locked: g.Lock != ""}
+			all[vmid] = host.ListedGuest{
+				Node: g.Node, Running: g.Status == "running", Locked: g.Lock != "", Pool: h.Pool, Settings: "name " + g.Name,
+			}
 		}
 	}
 	return all, nil
+}
+
+// PoolOf implements request.Host.
+func (h *Host) PoolOf(context.Context, op.Guest) (string, error) {
+	h.Lock()
+	defer h.Unlock()
+	return h.Pool, h.Unreachable
 }
 
 // OfflineNodes implements request.Host.

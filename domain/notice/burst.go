@@ -69,7 +69,11 @@ func ofStanding(w waitingTarget, now time.Time) (all []Notice) {
 		return all
 	}
 	why := fmt.Sprintf("Removed by %s, %s. No one is asked before the destroy.", w.AskedBy, w.UnderStandingOrder())
-	in := w.entered(strings.Join(append([]string{why}, w.Plan.PruneWarnings()...), "\n")) // no request has warned people
+	lines := []string{why}
+	for _, warning := range w.Plan.Warnings() { // no request has warned people
+		lines = append(lines, w.name+": "+warning.String())
+	}
+	in := w.entered(strings.Join(append(lines, w.Plan.PruneWarnings()...), "\n"))
 	fate := "destroyed"
 	if w.isHeld() {
 		fate = "due"

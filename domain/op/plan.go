@@ -59,6 +59,8 @@ type Plan struct {
 	Unknown []PlanGap `json:"unknown,omitempty"`
 	// RemovesProtection means that the guest is protected, and is rolled back to a snapshot in which it isn't.
 	RemovesProtection bool `json:"removes_protection,omitzero"`
+	// Template means that the guest to destroy is a template. The digest doesn't cover that.
+	Template bool `json:"template,omitzero"`
 }
 
 // A PlanItem is a thing that a plan lists.

@@ -36,13 +36,18 @@ type Warning struct {
 
 func (w Warning) String() string { return w.Title + ". " + w.Text }
 
-// Warnings returns what a restore, rollback or wipe does that people may not expect, the worst first.
+// Warnings returns what an op does that people may not expect, the worst first.
 func (p Plan) Warnings() []Warning {
 	switch {
 	case p.RemovesProtection:
 		return []Warning{{
 			Title: "The rollback removes the guest's protection",
 			Text:  "The guest wasn't protected when the snapshot was made. Protect it again afterwards.",
+		}}
+	case p.Template:
+		return []Warning{{
+			Title: "The guest is a template", Advice: true,
+			Text: "New guests can't be cloned from it any more. Make sure that none of its clones was meant instead.",
 		}}
 	case p.onlyUnmounts():
 		return []Warning{{

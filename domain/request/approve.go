@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -40,6 +41,13 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 		return Request{}, err
 	}
 
+	// The host is read before the request is locked, so that a silent one holds up no cancellation.
+	var scope scopeCheck
+	look := &host.Look{Began: d.cfg.Clock.Now()}
+	if closed.State == StateOpen && !closed.isStanding() && closed.approvedWith(s.Key) == nil {
+		scope = d.checkScope(host.WithLook(ctx, look), closed)
+	}
+
 	h, err := d.update(ctx, n, func(h History) (Event, error) {
 		now, err := d.acceptingEpochFor(h.Order.Class)
 		if err != nil {
@@ -49,7 +57,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 		if closed.State != StateOpen {
 			h.State, h.End = closed.State, closed.End // this end may not be recorded yet
 		}
-		return d.approve(ctx, epoch, h, by, s)
+		return d.approve(ctx, epoch, h, by, s, scope)
 	})
 
 	switch {
@@ -59,7 +67,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 		d.advanceFor(d.signedBatch(ctx, s), epoch, h)
 		return d.reload(ctx, n)
 	default:
-		h, err = d.submit(d.signedBatch(ctx, s), epoch, h)
+		h, err = d.submit(host.HandOn(d.signedBatch(ctx, s), look), epoch, h)
 	}
 	if err != nil {
 		return Request{}, err
@@ -73,7 +81,7 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 }
 
 // approve returns the event that adds a signature; nil if it is recorded already.
-func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, s Signature) (Event, error) {
+func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, s Signature, scope scopeCheck) (Event, error) {
 	if h.isStanding() {
 		return nil, refused(reasonNotOpen, "", "the guest was removed under a standing order, so this takes no approval. "+
 			"To keep the guest, run writ keep")
@@ -98,6 +106,9 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 	}
 	if err := d.canStillRun(ctx, h); err != nil {
 		return nil, err
+	}
+	if scope.why != "" {
+		return nil, refused(string(gate.OutOfScope), "", "%s. So no signature counts: request it again, or undo what has changed", scope.why)
 	}
 
 	approved, err := d.verifyApproval(ctx, h, s)

@@ -51,6 +51,19 @@ func (w *world) recycle() request.Request {
 	return w.approveBoth(w.request())
 }
 
+// destroyAgain is destroy with another validity, so that its request may replace an approved one.
+func destroyAgain(vmid int) request.Spec {
+	spec := destroy(vmid)
+	spec.ValidFor = 23 * time.Hour
+	return spec
+}
+
+// recycleAgain is recycle for a guest whose request is already approved.
+func (w *world) recycleAgain() request.Request {
+	w.t.Helper()
+	return w.approveBoth(w.make(agent, destroyAgain(105)))
+}
+
 func (w *world) approveBoth(r request.Request) request.Request {
 	w.t.Helper()
 	return w.approveAs("bob", w.approveAs("alice", r))
@@ -999,7 +1012,7 @@ func TestFailedDestroyOfSecondRequestIsNoProblem(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
 		w.passHours(6)
-		r := w.recycle()
+		r := w.recycleAgain()
 		w.reconcileUntilIdle()
 		w.destroyFails(op.EffectNone, true)
 		clocktest.Pass(time.Until(r.RunsAt) + time.Minute)

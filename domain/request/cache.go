@@ -32,6 +32,11 @@ type cacheEntry struct {
 	tooFewUnder  uint64      // serial of the policy by which the approvals are too few; 0: unknown
 	problem      op.Obstacle // why the op could not be submitted, for readers
 
+	// The last check of the scope: see recheckScopes.
+	scopeAt    time.Time
+	scopeUnder uint64   // the policy's serial; 0 after a call at the gateway
+	uncovered  op.Facts // of a target that the request's role didn't cover, for readers
+
 	// The quota.
 	countsUntil  time.Time // if the request has ended by then
 	reservations int       // calls that are making the request, or may have made it
@@ -42,6 +47,7 @@ func newCacheEntry(h History) *cacheEntry {
 		inBin: h.inBin(), hasWait: h.hasWait(), owner: h.Order.Target.Owner(),
 		caller: h.Made.AskedBy, events: h.events(), countsUntil: h.Made.At.Add(minQuotaTime), waits: h.waits(), submitAt: h.Order.NotBefore,
 		expiresAt: h.Order.ExpiresAt, hasApprovals: len(h.Approvals) > 0, standingOrder: h.Order.StandingOrder,
+		scopeUnder: h.Made.PolicySerial,
 	}
 }
 
@@ -73,6 +79,7 @@ func (d *Desk) updateCache(h History) {
 		entry.hasWait = made.hasWait
 		entry.owner = made.owner
 		entry.standingOrder = made.standingOrder
+		entry.scopeUnder = made.scopeUnder
 	}
 
 	entry.events = h.events()

@@ -154,7 +154,7 @@ func TestGuestsOrderKnowsWhetherItsCallerIsATool(t *testing.T) {
 // makeAndCrash records a request for guest 105, and cuts the process off before the request becomes the guest's order.
 func (w *world) makeAndCrash(by request.Caller) op.Nonce {
 	w.t.Helper()
-	store, spec := w.store, destroy(105)
+	store, spec := w.store, destroyAgain(105)
 	store.Change(func(f *storetest.Faulty) {
 		f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {
 			if _, made := request.NonceOfStream(string(c.Stream)); made {

@@ -166,7 +166,11 @@ func TestRefusalByTheGateWithdrawsRequest(t *testing.T) {
 		w.enforce(w.service)
 		w.host.Pool = "test"
 		r := w.request()
-		w.host.Pool = "production"
+		w.host.OnFacts = func() { // the guest moves after the signature's own check
+			if len(w.history(r.Nonce).Approvals) > 0 {
+				w.host.Pool = "production"
+			}
+		}
 		r, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
 		if err != nil || r.State != request.StateWithdrawn || r.EndedBy != "" || !strings.Contains(r.Why, "out-of-scope") {
 			t.Errorf("got %+v, %v", r, err)

@@ -118,6 +118,9 @@ func (dr *drafter) gather(ctx context.Context) (err error) {
 	if dr.wait, err = dr.desk.draftWait(ctx, dr.by, dr.spec, dr.intent, dr.seen, dr.binTerms()); err != nil {
 		return err
 	}
+	if err := dr.refuseRepeat(ctx); err != nil {
+		return err
+	}
 	if err := dr.makePlan(ctx); err != nil {
 		return err
 	}
@@ -184,6 +187,12 @@ func (dr *drafter) checkTarget(ctx context.Context) error {
 		}
 		if other := dr.spec.Means(onItsDay); other != "" {
 			return refused(reasonOther, "target", "%s", other)
+		}
+	}
+
+	if dr.terms.Undo > 0 {
+		if err := dr.desk.refuseUsedTemplate(ctx, dr.seen); err != nil {
+			return err
 		}
 	}
 

@@ -100,9 +100,11 @@ func retryAt(o *op.Op) time.Time {
 	return o.Failed.At.Add(min(pause, lastRetryPause))
 }
 
-// The names under which the service itself voids a nonce. No caller has such a name.
+// ByGate voids an approved request that the gate has refused. That is no decline.
+const ByGate = "(gate)"
+
+// The other names under which the service itself voids a nonce. No caller has such a name.
 const (
-	byGate   = "(gate)"
 	byExpiry = "(expiry)"
 	byRun    = "(run)"
 	// byRestore doesn't count as a keep: a guest that waits is stranded.
@@ -248,7 +250,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
 		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
-		if found := d.findObstacles(ctx, h.Made.Document, h.Made.Plan); len(found) > 0 {
+		if _, found := d.findObstacles(ctx, h.Made.Document, h.Made.Plan); len(found) > 0 {
 			now := d.cfg.Clock.Now()
 			d.deferSubmit(n, now.Add(min(lastObstaclePause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
 			d.hold(ctx, h, o, op.Becausef("its day has come, but it can't run: %s", found))
@@ -303,7 +305,7 @@ const enoughHadSigned = "enough people had signed"
 // voidRefused voids the nonce of an approved request that the gate has refused for good.
 func (d *Desk) voidRefused(ctx context.Context, n op.Nonce, approved string, a job.Answer) error {
 	why := fmt.Sprintf("%s, but the gate refuses it (%s): %s", approved, a.Reason, a.Detail)
-	return d.void(ctx, n, op.No{By: byGate, Reason: why})
+	return d.void(ctx, n, op.No{By: ByGate, Reason: why})
 }
 
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be

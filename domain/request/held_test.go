@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func (w *world) setNodeOff(off bool) { w.host.Do(func(h *hosttest.Host) { h.History.NodeOff = off }) }
@@ -82,8 +83,7 @@ func TestHeldGuestGoesSoonAfterTheNodeIsBack(t *testing.T) {
 
 func TestHeldGuestIsTriedBeforeItsOrderExpires(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
-		w.makeTemplate()
-		r := w.recycle()
+		r := w.recycleTemplate()
 		w.passHours(69)
 		w.wantState(bin.StateDue, cloneOf105)
 		w.host.Change(105, func(g *op.Observed) { g.Clones = nil }) // the clone has got a full copy
@@ -151,16 +151,22 @@ func TestRequestFromBeforeARestoreMarksNoGuest(t *testing.T) {
 
 const cloneOf105 = "local-lvm:base-105-disk-0/vm-106-disk-0"
 
-// makeTemplate gives guest 105 a linked clone, guest 106, which the plans of new requests name.
-func (w *world) makeTemplate() {
-	w.host.Change(105, func(g *op.Observed) { g.Clones = []string{cloneOf105} })
+// planClone lets the plans of new requests name a linked clone of guest 105, guest 106.
+func (w *world) planClone() {
 	w.host.Losses.Remains = []op.PlanItem{{Kind: op.PlanClone, Name: cloneOf105}}
+}
+
+// recycleTemplate is recycle for a template whose clone, which its approvers knew, stays.
+func (w *world) recycleTemplate() request.Request {
+	w.planClone()
+	r := w.recycle()
+	w.host.Change(105, func(g *op.Observed) { g.Clones = []string{cloneOf105} })
+	return r
 }
 
 func TestTemplateGoesSoonAfterItsClone(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
-		w.makeTemplate()
-		w.recycle()
+		w.recycleTemplate()
 		w.passHours(60)
 		w.wantState(bin.StateDue, cloneOf105)
 		w.host.Change(106, func(g *op.Observed) { *g = op.Observed{} })
@@ -182,7 +188,7 @@ func TestOnlyNewUsersOfItsDisksStrandAGuest(t *testing.T) {
 			w.host.Losses.Obstacles = op.Obstacles{op.Obstaclef(op.FieldUsers, "qemu/106 uses its disk")}
 		}, nothing, bin.StateDue, bin.StateGone},
 		"a disk that is shared since": {nothing, share, bin.StateStranded, bin.StateStranded},
-		"a second clone": {(*world).makeTemplate, func(w *world) {
+		"a second clone": {(*world).planClone, func(w *world) {
 			w.host.Change(105, func(g *op.Observed) { g.Clones = []string{cloneOf105, "local-lvm:base-105-disk-0/vm-107-disk-0"} })
 		}, bin.StateStranded, bin.StateStranded},
 	} {

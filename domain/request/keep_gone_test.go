@@ -74,7 +74,7 @@ func TestKeepOfAnOrdersGuestCountsInDoubt(t *testing.T) {
 	for name, orderOfRow := range map[string]func(*world, op.Nonce) op.Nonce{
 		"it waits":             func(_ *world, n op.Nonce) op.Nonce { return n },
 		"the order is unknown": func(*world, op.Nonce) op.Nonce { return "00112233445566778899aabbccddeeff" },
-		"a newer order":        func(w *world, n op.Nonce) op.Nonce { w.recycle(); return n },
+		"a newer order":        func(w *world, n op.Nonce) op.Nonce { w.recycleAgain(); return n },
 		"renamed, and removed again": func(w *world, n op.Nonce) op.Nonce {
 			w.keepGuest()
 			w.host.Change(105, func(g *op.Observed) { g.Name = "renamed" })

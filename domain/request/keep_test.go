@@ -99,7 +99,7 @@ func TestVoidOfAReplacedRequest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				first := w.recycle()
-				w.recycle()
+				w.recycleAgain()
 				w.passHours(c.hours)
 				if got := w.desk.Void(t.Context(), first.Nonce, op.No{By: "desk", Reason: "we need it"}); got.Outcome != c.want {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)

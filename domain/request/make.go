@@ -224,6 +224,7 @@ func (d *Desk) reviewObstacles(ctx context.Context, r *draftRequest) error {
 	if r.doc.SetAside != "" {
 		r.plan.Obstacles = r.plan.Obstacles.Without(op.FieldProtection) // an earlier request has put it into the recycle bin
 	}
+	r.plan.Obstacles = d.sparingWaitingClones(ctx, r.plan.Obstacles, r.seen.Clones)
 	return nil
 }
 

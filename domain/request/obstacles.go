@@ -90,7 +90,14 @@ func (d *Desk) obstaclesOnHost(ctx context.Context, r Request) op.Obstacles {
 
 	look, done := d.joinReview(ctx, r)
 	defer done()
-	found := d.findObstacles(look, r.Document, r.Plan)
+	seen, found := d.findObstacles(look, r.Document, r.Plan)
+	if h, err := d.load(ctx, r.Nonce); err == nil && !found.Has(fieldUnchecked) {
+		scope := d.checkScope(look, h)
+		if scope.why != "" {
+			found = append(found, op.Obstaclef("role", "%s", scope.why))
+		}
+		d.noteLook(ctx, h, seen, scope.facts)
+	}
 
 	if r.Wait == nil {
 		found = found.Without(op.FieldAddress, op.FieldLeftover, host.FieldUnread) // the bare host would do the same
@@ -123,36 +130,37 @@ func (d *Desk) obstaclesOnHost(ctx context.Context, r Request) op.Obstacles {
 	return found
 }
 
-func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan) op.Obstacles {
+func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan) (seen op.Observed, _ op.Obstacles) {
 	doc, err := ParseDocument(document)
 	if err != nil {
-		return nil // impossible: the history was checked
+		return seen, nil // impossible: the history was checked
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	if !wait.ForSlot(ctx, d.slotsFor(doc.Class)) { // the keeper's surveys have their own limit, so that a storage that hangs doesn't block people
-		return op.Obstacles{op.Obstaclef(fieldUnchecked,
+		return seen, op.Obstacles{op.Obstaclef(fieldUnchecked,
 			"the target can't be read: the service is busy with other looks at the host; try again")}
 	}
 	defer func() { <-d.slotsFor(doc.Class) }()
 
 	seen, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
-		return op.Obstacles{op.Obstaclef(fieldUnchecked, "the target can't be read: %v", err)}
+		return seen, op.Obstacles{op.Obstaclef(fieldUnchecked, "the target can't be read: %v", err)}
 	}
 	if len(found) > 0 && areUsersOnlySuspected(seen) {
-		return op.Obstacles{op.Obstaclef(fieldUnchecked, "a storage can't be read, so it is unclear whether another guest uses the same disks")}
+		return seen, op.Obstacles{op.Obstaclef(fieldUnchecked,
+			"a storage can't be read, so it is unclear whether another guest uses the same disks")}
 	}
 
 	if why := host.UnprovenDestination(seen); why.Exists() && len(found.Without(op.FieldStatus)) == 0 {
-		return op.Obstacles{op.Obstaclef(fieldUnchecked, "%s", why.Text)}
+		return seen, op.Obstacles{op.Obstaclef(fieldUnchecked, "%s", why.Text)}
 	}
 
 	if doc.SetAside != "" && !doc.AtOnce && len(d.clonesOutsideBin(ctx, seen.Clones)) == 0 {
 		found = found.Without(op.FieldClones)
 	}
-	return append(d.withFate(ctx, doc, seen, found), d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
+	return seen, append(d.withFate(ctx, doc, seen, found), d.cfg.Host.SetupObstacles(ctx, doc.Intent())...)
 }
 
 // areUsersOnlySuspected reports whether a target has users, all of which only count because a read has failed.
@@ -164,16 +172,6 @@ func areUsersOnlySuspected(seen op.Observed) bool {
 
 	isCertain := func(user string) bool { return !slices.Contains(seen.SuspectedUsers, user) }
 	return len(users) > 0 && !slices.ContainsFunc(users, isCertain)
-}
-
-// clonesOutsideBin returns the linked clones that keep their template out of the recycle bin. Clones that are already in the bin
-// don't count. On the template's day, the keeper and the engine both hold it back while any clone still exists.
-func (d *Desk) clonesOutsideBin(ctx context.Context, clones []string) []string {
-	return slices.DeleteFunc(slices.Clone(clones), func(volume string) bool {
-		g, err := d.keeper.Load(ctx, bin.GuestStream(op.Target{Volume: volume}.Owner()))
-		_, goesWithIt := bin.SizesOf(g.Order.Disks)[volume]
-		return err == nil && g.Removed() && goesWithIt
-	})
 }
 
 // observeFor surveys the target of a document, and returns what would prevent its op. Plan is what its approvers see.
@@ -194,10 +192,12 @@ func (d *Desk) observeFor(
 	if err != nil {
 		return seen, nil, err
 	}
-	return seen, slices.Concat(
+
+	found := slices.Concat(
 		host.Unmet(doc.Intent(), doc, seen), host.UnwarnedSuccessors(doc, plan, seen), host.UnagreedLeftovers(doc, seen, plan.Leaves),
 		host.UnshownUnread(doc, seen, plan.UnreadGuests()),
-	), nil
+	)
+	return seen, d.sparingWaitingClones(ctx, found, seen.Clones), nil
 }
 
 // hold notes why the op of a request can't be submitted. The keeper does that for guests that wait.

@@ -41,7 +41,9 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 		return d.reconcileRequests(ctx, epoch, 0) // some can end without a policy
 	}
 	d.wakeVoided(ctx)
-	return errors.Join(d.reconcileRequests(ctx, epoch, p.Serial()), d.keeper.Reconcile(ctx, epoch, p.Serial()))
+	err = errors.Join(d.reconcileRequests(ctx, epoch, p.Serial()), d.keeper.Reconcile(ctx, epoch, p.Serial()))
+	d.recheckScopes(ctx, p.Serial())
+	return err
 }
 
 func (d *Desk) reconcileRequests(ctx context.Context, epoch, policy uint64) error {

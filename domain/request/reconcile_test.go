@@ -195,7 +195,7 @@ func TestLastTwoApprovalsAtOnce(t *testing.T) {
 		w.reconcile(t)
 		hold, calls := make(chan struct{}), 0
 		w.onPolicyRead = func() {
-			if calls++; calls == 2 { // to count what is on record with hers
+			if calls++; calls == 3 { // to count what is on record with hers
 				<-hold
 			}
 		}

@@ -75,6 +75,10 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 		in.LateCalls = d.cfg.Views.LateCalls(ctx)[in.Op.Nonce]
 	}
 
+	if !in.Facts.Found && d.cfg.Engine.Leadership().Leads {
+		in.Facts = d.cachedRequest(in.Op.Nonce).uncovered
+	}
+
 	in.Halt = d.halt()
 	if in.Frozen {
 		in.FrozenAt, _ = d.cfg.StandingOrders.FrozenAt(ctx) // the wait then counts from the order's approval

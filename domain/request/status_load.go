@@ -154,8 +154,6 @@ func (in *Streams) loadWait(ctx context.Context, from journal.Ledger, guest *bin
 	if err == nil {
 		in.Wait, err = in.Guest.WaitOf(ctx, from, h.Made.Nonce, h.Made.At)
 	}
-	if in.Wait.Began != nil {
-		in.Facts = in.Wait.Began.Facts
-	}
+	in.Facts = in.Wait.Facts()
 	return errors.Join(err, stayErr)
 }

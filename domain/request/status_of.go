@@ -385,7 +385,7 @@ func (in *Streams) outcomeOf(void *op.Voided) Outcome {
 		return OutcomeExpired
 	case bin.IsCaller(void.VoidedBy):
 		return OutcomeDeclined
-	case void.VoidedBy == byGate:
+	case void.VoidedBy == ByGate:
 		return OutcomeRefused
 	}
 	return OutcomeCanceled

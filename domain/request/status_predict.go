@@ -29,6 +29,7 @@ func (in *Streams) predict(s *Status, p *gate.Policy, now time.Time) {
 	if err := in.foresee(p, s.RunsAt, now); err != nil {
 		s.WillRun, s.Blocked, s.Why = false, true, err.Error()
 		s.Remedy = "Decline it, and request it again if it is still wanted"
+		in.addLeftPool(s, p, now)
 	}
 	if in.destroyedBy != "" && !approved {
 		s.Blocked, s.Why = true, fmt.Sprintf("operation %.8s has destroyed its guest", string(in.destroyedBy))

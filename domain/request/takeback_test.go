@@ -241,7 +241,7 @@ func TestTakingARequestBackAfterEveryShortHistory(t *testing.T) {
 func TestTakingBackARequestOfADestroyedGuestFails(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		replaced := w.recycle()
-		w.recycle()
+		w.recycleAgain()
 		w.passHours(51)
 		w.host.Make(105)
 		w.recycle()

@@ -60,7 +60,7 @@ func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
 			inBinWorld(t, func(_ *testing.T, w *world) {
 				first := w.recycle()
 				clocktest.Pass(time.Minute)
-				second := w.recycle()
+				second := w.recycleAgain()
 				w.upgrade("")
 				keep(w, first.Nonce)
 				w.wantKept(second.Nonce, "we need it")
@@ -73,7 +73,7 @@ func TestWithdrawingAfterAnUpgradeFailsUntilTheGuestIsKnown(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		first := w.recycle()
 		clocktest.Pass(time.Minute)
-		w.recycle()
+		w.recycleAgain()
 		w.upgrade("")
 		w.building = true
 		_, err := w.desk.Withdraw(t.Context(), request.Caller{Name: "carol", Voids: true}, first.Nonce, "")
@@ -88,7 +88,7 @@ func TestGuestOfAnUnapprovedAgentIsListedAfterAnUpgrade(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		w.approveBoth(w.make(claude, destroy(105)))
 		clocktest.Pass(time.Minute)
-		second := w.approveAs("alice", w.make(claude, destroy(105)))
+		second := w.approveAs("alice", w.make(claude, destroyAgain(105)))
 		w.upgrade(second.Nonce)
 		w.reconcileUntilIdle()
 		w.wantState(bin.StateWaiting, "")

@@ -83,7 +83,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 			return h, fmt.Errorf("the op of nonce %s is counted already", e.Nonce.Short())
 		}
 
-		use, err := e.forGate(order)
+		use, err := e.ForGate(order)
 		if err != nil {
 			return h, err
 		}
@@ -104,8 +104,8 @@ func errEarlier(at time.Time) error {
 	return fmt.Errorf("its time %s is earlier than that of the previous event", at.Format(time.RFC3339Nano))
 }
 
-// forGate returns what the gate needs to know about the use.
-func (e *Used) forGate(order op.Nonce) (gate.StandingUse, error) {
+// ForGate returns what the gate needs to know about the use.
+func (e *Used) ForGate(order op.Nonce) (gate.StandingUse, error) {
 	doc, err := request.ParseDocument(e.Document)
 	switch {
 	case err != nil:

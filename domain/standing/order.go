@@ -307,7 +307,7 @@ func (d *Desk) usedEvent(w candidate, doc signedop.Document, h History, r Regist
 		at := w.DestroyedHere.UTC()
 		e.DestroyedHere = &at
 	}
-	use, err := e.forGate(doc.StandingOrder)
+	use, err := e.ForGate(doc.StandingOrder)
 	if err != nil {
 		return nil, notCovered(err.Error())
 	}

@@ -131,6 +131,7 @@ type Plan struct {
 	Unknown   []PlanGap  `json:"unknown" nullable:"false" doc:"What couldn't be read, and is therefore missing from the lists."`
 
 	RemovesProtection bool          `json:"removes_protection,omitzero" doc:"The guest is protected, and is rolled back to a snapshot in which it isn't."`
+	Template          bool          `json:"template,omitzero" doc:"The guest to destroy is a template."`
 	Warnings          []PlanWarning `json:"warnings,omitempty" nullable:"false" doc:"What people should read first about a restore or rollback, the worst first."`
 
 	Wait *PlanWait `json:"wait,omitempty" doc:"Only with as_request. Omitted if it is unknown, or if no role may approve the request."`
@@ -223,7 +224,7 @@ func PlanOf(p op.Plan) Plan {
 		Stops: planItems(p.Stops), Remains: planItems(p.Remains),
 		Obstacles: append([]string{}, p.Obstacles.Strings()...), Unknown: make([]PlanGap, 0, len(p.Unknown)),
 	}
-	v.RemovesProtection = p.RemovesProtection
+	v.RemovesProtection, v.Template = p.RemovesProtection, p.Template
 	for _, w := range p.Warnings() {
 		v.Warnings = append(v.Warnings, PlanWarning(w))
 	}
@@ -348,7 +349,7 @@ func (p Plan) Op() op.Plan {
 	in := IntentBody{Class: p.Class, Target: TargetBody(p.Target)}.Op()
 	out := op.Plan{
 		Class: in.Class, Target: in.Target, TakesAway: opItems(p.TakesAway), Stops: opItems(p.Stops), Remains: opItems(p.Remains),
-		Obstacles: op.DecodeObstacles(p.Obstacles), RemovesProtection: p.RemovesProtection,
+		Obstacles: op.DecodeObstacles(p.Obstacles), RemovesProtection: p.RemovesProtection, Template: p.Template,
 	}
 	for _, g := range p.Unknown {
 		out.Unknown = append(out.Unknown, g.op())

@@ -94,6 +94,8 @@ type RecycledGuest struct {
 	NoBackup    bool      `json:"no_backup,omitzero" doc:"The guest lacks the backup that the policy requires: see why."`
 	Why         string    `json:"why,omitempty" doc:"What is blocking the destruction, for people."`
 
+	Template bool `json:"template,omitzero" doc:"The guest is a template."`
+
 	OutcomeUnknown bool `json:"outcome_unknown,omitzero" doc:"Its destroy was sent, and the host's answers don't prove what became of it."`
 
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. It then needs no approval."`
@@ -162,7 +164,7 @@ func (a *api) listBin(ctx context.Context, in *binInput) (*recycledOutput, error
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
 			Origin: ops.OriginOf(r.Origin), RemovedBy: r.RemovedBy, Status: r.Status,
-			Standing: standingOf(&r.Request),
+			Standing: standingOf(&r.Request), Template: r.Plan.Template,
 		}
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()

@@ -55,7 +55,7 @@ func refusedRequestStatus(reason string) int {
 	switch reason {
 	case string(gate.Malformed), string(gate.UnknownClass), string(gate.LifetimeTooLong), route.TooLarge, "no-executor", "key-used":
 		return http.StatusUnprocessableEntity
-	case "not-found", "no-identity", "plan-incomplete", "not-now", "another-target":
+	case "not-found", "no-identity", "plan-incomplete", "not-now", "another-target", request.ReasonHasClones:
 		return http.StatusPreconditionFailed
 	case "not-open", route.InFlight, string(gate.SignedAlready):
 		return http.StatusConflict

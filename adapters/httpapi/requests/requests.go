@@ -58,7 +58,7 @@ type OpRequest struct {
 	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order for a waiting guest or volume, and in the response to a withdrawal that kept the guest."`
 	AtOnce     bool       `json:"at_once,omitzero" doc:"The request destroys a guest in the recycle bin as soon as it is approved."`
 	NoUndo     bool       `json:"no_undo,omitzero" doc:"The operation destroys data that doesn't wait in the recycle bin first."`
-	Replaces   string     `json:"replaces,omitempty" doc:"The nonce of the request that this one replaced. That request can no longer run."`
+	Replaces   string     `json:"replaces,omitempty" doc:"The nonce of the request that this one replaced. That request can no longer run, and its approvals are dropped."`
 	GuestInBin bool       `json:"guest_in_bin,omitzero" doc:"The target is a guest that another request has put into the recycle bin, or belongs to one."`
 	GuestWaits bool       `json:"guest_waits,omitzero" doc:"The target is a guest that waits for the day of another request outside the recycle bin, or belongs to one."`
 	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept before this request."`

@@ -116,10 +116,12 @@ func RegisterWithStanding(routes *route.Routes, desk Desk, engine Engine, orders
 		Description: "The service reads the target, writes the order, and submits it once enough people have signed it. " +
 			"The caller counts as the requester. If the response is lost, retry with the same Idempotency-Key. " +
 			"Without a key, a retry creates a second request. " +
+			"If the guest already waits, a new request replaces the earlier one, and drops its approvals. " +
+			"So one that only repeats the caller's approved request is refused. " +
 			"No standing order covers a request. Those only cover calls at the gateway, where the host checks the caller's rights.",
 	}, map[int]string{201: "The request."}, map[int]string{
 		403: "The policy doesn't allow the operation, or the caller lacks the scope.",
-		412: "The target doesn't exist, or its state doesn't allow the operation. No request was created.",
+		412: "The target doesn't exist, its state doesn't allow the operation, or an equal request is approved. No request was created.",
 		422: "The request is invalid.",
 		429: "Too many requests are open, or the caller exceeded its rate limit. No request was created.",
 	}, route.ScopeRequest, route.ScopeAgent), a.makeRequest)

@@ -20,10 +20,23 @@ func (cl *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, e
 		Node   string     `json:"node"`
 		Status string     `json:"status"` // can be ten seconds old
 		Lock   string     `json:"lock"`
+		Pool   string     `json:"pool"`
+
+		// These are only compared, so any type will do.
+		Name   any `json:"name"`
+		Memory any `json:"maxmem"`
+		CPUs   any `json:"maxcpu"`
+		Disk   any `json:"maxdisk"`
+		Tags   any `json:"tags"`
 	}](ctx, cl)
+
 	all := make(map[int]host.ListedGuest)
 	for _, row := range rows {
-		all[int(row.VMID)] = host.ListedGuest{Node: row.Node, Running: row.Status == "running" && row.Lock != "backup", Locked: row.Lock != ""}
+		g := host.ListedGuest{Node: row.Node, Running: row.Status == "running" && row.Lock != "backup", Locked: row.Lock != "", Pool: row.Pool}
+		if row.Status != "unknown" {
+			g.Settings = fmt.Sprintln(row.Name, row.Memory, row.CPUs, row.Disk, row.Tags)
+		}
+		all[int(row.VMID)] = g
 	}
 	return all, err
 }

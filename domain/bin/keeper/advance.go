@@ -181,7 +181,10 @@ func (a *advance) postpone(step bin.Step) bool {
 	if step.At.After(now) && step.At.Before(until) {
 		until = step.At
 	}
-	a.editGuestEntry(stream, func(entry *guestEntry) { entry.next = until })
+	a.editGuestEntry(stream, func(entry *guestEntry) {
+		entry.next = until
+		entry.updateWatch(a.guest) // its turn for a routine read may be hours away
+	})
 	return true
 }
 

@@ -28,6 +28,7 @@ type guestEntry struct {
 	vmid   int         // 0 while it needn't be watched
 	volume bool
 
+	hints      hints
 	readWanted bool // see bin.Look
 	seenAt     time.Time
 	node       string // where the host has last shown it
@@ -80,6 +81,7 @@ func (entry *guestEntry) endPause() { entry.failures, entry.retryAt = 0, time.Ti
 
 // updateWatch sets whether the host's lists matter for a guest.
 func (entry *guestEntry) updateWatch(g bin.Guest) {
+	entry.hints.follow(g)
 	entry.vmid = 0
 	if g.State.Active() && !entry.next.IsZero() {
 		entry.vmid, entry.volume = g.Order.Target.Owner(), g.Order.Target.Guest == nil
@@ -269,8 +271,8 @@ func (k *Keeper) takeDueGuests(policy uint64) []string {
 // watchEvery is the interval between reads of the host's lists.
 const watchEvery = time.Minute
 
-// watchHost reads the lists of guests and tasks once for all guests, and wakes those that may be in use, moved or gone. It only
-// gives hints: the look at the guest decides.
+// watchHost reads the lists of guests and tasks once for all guests, and wakes those that may be in use, changed, moved or gone. It
+// only gives hints: the look at the guest decides.
 func (k *Keeper) watchHost(ctx context.Context) {
 	now := k.cfg.Clock.Now()
 	k.mu.Lock()
@@ -296,11 +298,9 @@ func (k *Keeper) watchHost(ctx context.Context) {
 			continue
 		}
 		started := starts[entry.vmid].After(k.watch.starts[entry.vmid])
-		changed := err == nil && k.watch.compare(entry, guests)
+		changed := err == nil && k.watch.compare(entry, guests, now)
 		if started || changed {
-			entry.readWanted = true
-			entry.woken = true
-			entry.retryAt = time.Time{}
+			entry.wantRead()
 		}
 	}
 
@@ -315,7 +315,7 @@ func (k *Keeper) watchHost(ctx context.Context) {
 
 // compare updates a guest's entry from a new list of guests, and reports whether that has news about it. Only news counts.
 // Otherwise a guest that the list lacks would be read every minute.
-func (w *watch) compare(entry *guestEntry, guests map[int]host.ListedGuest) bool {
+func (w *watch) compare(entry *guestEntry, guests map[int]host.ListedGuest, now time.Time) bool {
 	if entry.volume {
 		return false
 	}
@@ -333,7 +333,8 @@ func (w *watch) compare(entry *guestEntry, guests map[int]host.ListedGuest) bool
 	})
 	freed := hadClones && len(entry.clones) == 0
 	changed := is.Running != was.Running || vanished
-	return changed || moved || freed
+	edited := entry.hints.compareRow(is, now)
+	return changed || moved || freed || edited
 }
 
 // listedOwners returns the guests that volumes are named after, unless the last list lacks them.

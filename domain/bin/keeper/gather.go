@@ -97,6 +97,9 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 	if err := a.gatherPastUndo(ctx); err != nil {
 		return err
 	}
+	if err := a.gatherReturn(ctx); err != nil {
+		return err
+	}
 	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
 }
 

@@ -57,12 +57,8 @@ func (a *advance) read(ctx context.Context) (err error) {
 		if err := a.checkStarts(ctx, seen); err != nil {
 			return err
 		}
-		// The wait of an unprotected guest doesn't begin with this look: the guest is marked and read again, or it is kept.
-		begins := g.State == bin.StateEntering && seen.Protection
-		if g.InBin() && (begins || g.State == bin.StateDue) {
-			if seen.Facts, err = a.cfg.Host.Facts(a.withLook(ctx), targetOf(seen.Observed)); err != nil {
-				return err
-			}
+		if err := a.readFacts(ctx, seen); err != nil {
+			return err
 		}
 	}
 
@@ -82,6 +78,24 @@ func (a *advance) read(ctx context.Context) (err error) {
 		}
 	})
 	return nil
+}
+
+// readFacts adds what policies need to know about the guest: all facts when its wait begins and on its day, and its pool in between.
+func (a *advance) readFacts(ctx context.Context, seen *bin.Seen) (err error) {
+	g := a.guest
+	// The wait of an unprotected guest in the recycle bin doesn't begin with this look: the guest is marked and read again, or it is kept.
+	begins := g.State == bin.StateEntering && (seen.Protection || !g.InBin())
+	if g.Order.Target.Guest == nil || (!begins && g.State != bin.StateWaiting && g.State != bin.StateDue) {
+		return nil
+	}
+
+	ctx = a.withLook(ctx)
+	if begins || (g.InBin() && g.State == bin.StateDue) {
+		if seen.Facts, err = a.cfg.Host.Facts(ctx, targetOf(seen.Observed)); err != nil {
+			return err
+		}
+	}
+	return a.readRow(ctx, seen)
 }
 
 func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {

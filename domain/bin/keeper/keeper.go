@@ -63,6 +63,8 @@ type Host interface {
 	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
 	FollowStarts(ctx context.Context) (map[int]time.Time, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
+	// PoolOf returns a guest's resource pool; empty if it is in none.
+	PoolOf(ctx context.Context, g op.Guest) (string, error)
 	// GuestStates returns the cluster's list of guests, by VMID.
 	GuestStates(ctx context.Context) (map[int]host.ListedGuest, error)
 	// OfflineNodes returns the members of the cluster that are off.
@@ -102,6 +104,8 @@ type Request interface {
 	Plan() op.Plan
 	// Approvals returns the number of approvals, and when they reached the quorum. That time is zero if they haven't.
 	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
+	// Covers reports whether the request's role or standing order covers a guest with some facts.
+	Covers(ctx context.Context, p *gate.Policy, facts op.Facts) (bool, error)
 	// PolicySerial identifies the policy under which the request was made.
 	PolicySerial() uint64
 	// PredatesRestore reports whether the request was made before an old copy of the ledger was accepted.

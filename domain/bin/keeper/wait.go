@@ -28,6 +28,8 @@ type Wait struct {
 	Cause bin.Cause // why it was stranded or kept, or why its day has moved
 	// Why explains Cause to people, or says why the guest isn't advancing. It is empty if all is well.
 	Why string
+	// PoolAdvice is the part of Why that says that a stranded guest has left its pool, which a new request may need.
+	PoolAdvice string
 	// Remark is the part of Why that follows the recorded reason.
 	Remark string
 	// Failures is how many tries in a row have not moved the guest on. Only the leader knows it.
@@ -76,6 +78,10 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		says = append(says, entry.why.Text)
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
+		if left := g.FormerPools(); len(left) > 0 {
+			w.PoolAdvice = ". If no role covers it outside pool " + left[0] + ", move it back there before you request it"
+			says[0] += w.PoolAdvice
+		}
 		says = append(says, entry.why.Text)
 	case bin.StateLeaving:
 		says = append(says, entry.why.Text)

@@ -20,6 +20,14 @@ import (
 // HowToKeep tells users of the host's page how to take a guest out of the recycle bin.
 const HowToKeep = "to keep the guest, click Start, or untick Protection under Options"
 
+// howToKeep is HowToKeep for the guest of a plan. A template can't be started.
+func howToKeep(plan op.Plan) string {
+	if plan.Template {
+		return "the guest is a template: to keep it, untick Protection under Options"
+	}
+	return HowToKeep
+}
+
 // A logLine is something that has happened to a guest in the recycle bin.
 type logLine struct {
 	at   time.Time
@@ -100,14 +108,14 @@ func (d *Desk) binHeading(r request.Request, day time.Time) []string {
 		return []string{
 			fmt.Sprintf("the guest is in the recycle bin, and %s, %s. You can keep it until then: %s",
 				fate, r.UnderStandingOrder(), d.pageOr(r.Nonce, keep)),
-			"this needs no approval; " + HowToKeep + ", or run " + keep,
+			"this needs no approval; " + howToKeep(r.Plan) + ", or run " + keep,
 		}
 	}
 
 	lines := []string{
 		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. To keep it, run %s. To approve the removal: %s",
 			text.Minute(day), keep, d.whereToApprove(r.Nonce)),
-		"nothing is destroyed without approval; " + HowToKeep,
+		"nothing is destroyed without approval; " + howToKeep(r.Plan),
 	}
 	if isFrozen(r.OrderStatus()) {
 		lines = append(lines, "a freeze is in force, so the guest stays until people end the freeze")

@@ -90,6 +90,7 @@ type Requests interface {
 	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)
 	Refresh(ctx context.Context, vmid int) error
 	EndIfOutdated(ctx context.Context, n op.Nonce) error
+	EndIfForOtherRole(ctx context.Context, n op.Nonce) error
 	Status(ctx context.Context, by request.Caller, n op.Nonce) (request.Status, error)
 	Nonces(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
 }

@@ -225,6 +225,9 @@ func (*world) Nonces(context.Context, request.Query) ([]op.Nonce, string, error)
 // EndIfOutdated finds every request up to date.
 func (*world) EndIfOutdated(context.Context, op.Nonce) error { return nil }
 
+// EndIfForOtherRole finds that every request has the right role.
+func (*world) EndIfForOtherRole(context.Context, op.Nonce) error { return nil }
+
 // RotationsOf finds no standing order for snapshots.
 func (*world) RotationsOf(context.Context, string) ([]signedop.StandingOrder, error) { return nil, nil }
 

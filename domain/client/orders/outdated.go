@@ -73,19 +73,26 @@ func (d *Desk) endOutdated(ctx context.Context, call opCall) {
 	}
 }
 
-// checkFit starts to compare a request with its target, unless that is happening or unnecessary. The channel is closed at the end.
+// checkFit starts to compare a request with its target, unless that is happening. The channel is closed at the end.
+//
+// It always checks the request's role, because a guest's digest shows neither its pool nor the policy.
 func (d *Desk) checkFit(n op.Nonce, call opCall) <-chan struct{} {
 	check := fitCheck{digest: call.seen.Digest, at: d.cfg.Clock.Now(), done: make(chan struct{})}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if last, known := d.fitChecks[n]; known && last.covers(check, call) {
+	last, known := d.fitChecks[n]
+	if known && last.isRunning() {
 		return last.done
 	}
 	if d.serviceCtx.Err() != nil {
 		return d.serviceCtx.Done()
 	}
 
+	isCompared := known && last.covers(check, call)
+	if isCompared {
+		check.at = last.at
+	}
 	if len(d.fitChecks) >= maxCached {
 		clear(d.fitChecks)
 	}
@@ -93,7 +100,11 @@ func (d *Desk) checkFit(n op.Nonce, call opCall) <-chan struct{} {
 
 	d.active.Go(func() {
 		defer close(check.done)
-		if d.cfg.Requests.EndIfOutdated(d.serviceCtx, n) != nil { // the request stays, and the next call checks again
+		err := d.cfg.Requests.EndIfForOtherRole(d.serviceCtx, n)
+		if err == nil && !isCompared {
+			err = d.cfg.Requests.EndIfOutdated(d.serviceCtx, n)
+		}
+		if err != nil { // the request stays, and the next call checks again
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			delete(d.fitChecks, n)
@@ -102,15 +113,18 @@ func (d *Desk) checkFit(n op.Nonce, call opCall) <-chan struct{} {
 	return check.done
 }
 
-// covers reports whether a check makes the next one unnecessary. The digest changes with a guest's disks and snapshots, but not with
-// a backup.
-func (c fitCheck) covers(next fitCheck, call opCall) bool {
+func (c fitCheck) isRunning() bool {
 	select {
 	case <-c.done:
+		return false
 	default:
-		return true // it is still running
+		return true
 	}
+}
 
+// covers reports whether a comparison spares the next one. The digest changes with a guest's disks and snapshots, but not with
+// a backup.
+func (c fitCheck) covers(next fitCheck, call opCall) bool {
 	sameGuest := c.digest != "" && c.digest == next.digest && call.in.Params.Archive == ""
 	return sameGuest && next.at.Sub(c.at).Abs() < fitCheckEvery
 }

@@ -49,7 +49,7 @@ type Task struct {
 	// expected is the target that people have approved. mismatched means that the last attempt found a different target.
 	expected   *signedop.Expect
 	mismatched bool
-	// outdated means that writ has ended the request, because its target changed while people were deciding.
+	// outdated means that writ has ended the request, because its target or the policy changed while people were deciding.
 	outdated bool
 	// awaitsCall means that people have approved a host-call, which its client must repeat.
 	awaitsCall bool

@@ -103,7 +103,7 @@ func (t *Task) endRefused(in *request.Streams, s request.Status) {
 	}
 }
 
-// endCanceled is for an order that was ended by time, by a change of its target, by its own client, or by someone else.
+// endCanceled is for an order that was ended by time, by a change of its target, by the gate, by its own client, or by someone else.
 func (t *Task) endCanceled(in *request.Streams, s request.Status) {
 	at, timedOut := endTime(in, s), hasTimedOut(in, s)
 	switch {
@@ -111,7 +111,7 @@ func (t *Task) endCanceled(in *request.Streams, s request.Status) {
 		t.end("its request expired before it could run", at)
 	case timedOut, s.Outcome == request.OutcomeExpired:
 		t.end("it was not approved in time", at)
-	case in.Op.Voided != nil && in.Op.Voided.VoidedBy == request.ByChange:
+	case in.Op.Voided != nil && slices.Contains([]string{request.ByChange, request.ByGate}, in.Op.Voided.VoidedBy):
 		t.end(s.Why, at)
 		t.outdated = true
 	case s.EndedBy != t.Order.Client:

@@ -108,13 +108,14 @@ type replay struct {
 	requests   map[op.Nonce]*asked
 	expired    []op.Nonce // since the last seal: see forgetExpired
 	orders     map[op.Nonce]*StandingOrder
-	waits      map[string]wait           // by stream
-	guests     *audit.GuestRecord        // empty in a report about all guests
-	requested  map[int][]audit.GuestFact // see followGuests
-	goneAt     map[string]time.Time      // of each order's guest
-	declined   map[string]int            // the index in Declined of each order
-	deletions  []Backup                  // under the report's VMID, at any time
-	sightings  map[string]sighting       // the same, by the backup's name
+	removals   map[op.Nonce]gate.StandingUse // under standing orders with undo, until their guests' waits end
+	waits      map[string]wait               // by stream
+	guests     *audit.GuestRecord            // empty in a report about all guests
+	requested  map[int][]audit.GuestFact     // see followGuests
+	goneAt     map[string]time.Time          // of each order's guest
+	declined   map[string]int                // the index in Declined of each order
+	deletions  []Backup                      // under the report's VMID, at any time
+	sightings  map[string]sighting           // the same, by the backup's name
 	keys       keys
 	newest     gate.Loaded
 	policy     *gate.Policy // newest, compiled; nil if it is invalid
@@ -146,7 +147,7 @@ func Build(
 	p := &replay{
 		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
-		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait),
+		newSignatures: make(map[op.Nonce][]newKey), waits: make(map[string]wait), removals: make(map[op.Nonce]gate.StandingUse),
 		guests: audit.NewGuestRecord(number(uint64(s.VMID))), declined: make(map[string]int),
 		requested: make(map[int][]audit.GuestFact), goneAt: make(map[string]time.Time),
 		nos: make(map[int][]*request.No), calls: make(map[op.Nonce]*client.Order), objectable: make(map[op.Nonce]*objectable),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -41,6 +42,9 @@ func (p *replay) standingEvent(rec *eventstore.Recorded) {
 	switch rec.Type {
 	case standing.TypeMade:
 		decoded(rec.Data, p.standingMade)
+	case standing.TypeUsed:
+		order, _ := standing.OrderOfStream(string(rec.Stream))
+		decoded(rec.Data, func(e standing.Used) { p.standingUsed(order, e) })
 	case standing.TypeVoided:
 		decoded(rec.Data, func(e standing.Voided) {
 			if o := p.orders[e.Order]; o != nil && p.before(e.At) {
@@ -68,6 +72,12 @@ func (p *replay) standingMade(e standing.Made) {
 	}
 	if doc.Undo != "" {
 		p.orders[e.Order].Undo = words.DurationInWords(doc.UndoTime())
+	}
+}
+
+func (p *replay) standingUsed(order op.Nonce, e standing.Used) {
+	if o := p.orders[order]; o != nil && o.Undo != "" {
+		p.removals[e.Nonce], _ = e.ForGate(order) // the audit reports an error
 	}
 }
 

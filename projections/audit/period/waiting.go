@@ -9,7 +9,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
@@ -55,6 +54,9 @@ func (p *replay) guestEvent(rec *eventstore.Recorded) {
 		p.Declined[i].Text += onlyTriedToKeep
 	}
 	if !w.guest.State.Active() {
+		for _, a := range w.orders {
+			delete(p.removals, a.streams.Request.Order.Nonce)
+		}
 		w.orders = nil
 	}
 
@@ -103,11 +105,10 @@ func (p *replay) statusAtEnd(in request.Streams) request.Status {
 	if in.Writ == nil {
 		return request.StatusOf(in, nil, now)
 	}
-	if o := p.orders[doc.StandingOrder]; o != nil { // the audit has checked its limits, and whose guest it is
-		guest, _ := gate.Destroyed(doc)
-		in.Standing = o.record
-		in.Standing.Uses = []gate.StandingUse{{Nonce: doc.Nonce, Document: in.Writ.Digest(), At: in.Request.Made.At, Destroys: guest, Made: guest}}
+	if o := p.orders[doc.StandingOrder]; o != nil { // the audit has checked its limits, so its other uses don't matter
+		in.Standing = o.record.With(p.removals[doc.Nonce])
 	}
+	in.Facts = in.Wait.Facts()
 	in.Frozen = len(p.freezes) > 0 && p.freezes[len(p.freezes)-1].ended == nil
 	return request.StatusOf(in, p.policy, now)
 }

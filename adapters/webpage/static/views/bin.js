@@ -165,7 +165,7 @@ export async function show(place, _params, context) {
     const cell = (label, ...children) => element('td', { role: 'cell', 'data-label': label }, children);
     return element('tr', { role: 'row', key: g.nonce },
       cell(undefined, element('a', { class: 'what', href: `#/guest/${guest.vmid}` }, targetText(g)),
-        element('small', {}, `${capital(kindText(guest))} ${guest.vmid}, ${node}`)),
+        element('small', {}, `${g.template ? 'Template' : capital(kindText(guest))} ${guest.vmid}, ${node}`)),
       cell('Destroyed', dayOf(g)),
       cell('Size', g.size > 0 ? sized(g.size) : 'Unknown'),
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),

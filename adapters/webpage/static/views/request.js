@@ -400,7 +400,7 @@ function besides(request, guest, fresh, me, inBin) {
       ['Guest', guest === null ? stateText('look', 'Unknown') : guestSummary(guest, snapshots)],
       ['Not seen', presentGaps(request, fresh).map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
       ['Runs', day && [time(day, 'moment'), ' at the earliest']],
-      ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
+      ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request, whose approvals no longer count')],
       ['Approvals', approvals(request, me)],
       [
         'Losses',

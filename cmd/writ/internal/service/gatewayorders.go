@@ -43,6 +43,7 @@ func (g *gatewayServer) handler(ctx context.Context) *gateway.Gateway {
 	}
 	return gateway.New(gateway.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher, CarryKeep: s.Desk.CarryKeep,
+		NoteCall: s.Desk.NoteCall,
 		Harmless: &orders.ConditionChecker{
 			Host:        s.Host,
 			Book:        book,

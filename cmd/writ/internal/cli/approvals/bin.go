@@ -107,8 +107,12 @@ func binText(w io.Writer, list requests.RecycledList) {
 		if g.Size > 0 {
 			size = console.HumanBytes(g.Size)
 		}
+		name := apiclient.TargetText(g.Target, g.Name)
+		if g.Template {
+			name += ", a template"
+		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
-			apiclient.TargetText(g.Target, g.Name), g.OrderStatus().Guest, destroyed(g),
+			name, g.OrderStatus().Guest, destroyed(g),
 			size, console.OneLine(ops.ShownRequester(g.Origin, g.RequestedBy, g.AskedBy, g.Reason)), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()

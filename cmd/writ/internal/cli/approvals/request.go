@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -211,8 +212,7 @@ func (a *app) requestSeveral(ctx context.Context, c *apiclient.Client, bodies []
 	var all outcomes
 	var made []*requests.OpRequest
 	var ids []string
-	for _, body := range bodies {
-		o := makeRequest(ctx, c, body)
+	for o := range makeRequests(ctx, c, bodies) {
 		if o.Request != nil {
 			made = append(made, o.Request)
 			ids = append(ids, op.Nonce(o.Request.Nonce).Short())
@@ -226,6 +226,25 @@ func (a *app) requestSeveral(ctx context.Context, c *apiclient.Client, bodies []
 	}
 	a.warnOfNameless(c, made...)
 	return a.showOutcomes(all)
+}
+
+// makeRequests makes some requests in their order. A template is refused until its clones are in the recycle bin, so it is tried
+// again after the others.
+func makeRequests(ctx context.Context, c *apiclient.Client, bodies []client.Request) iter.Seq[requestOutcome] {
+	return func(yield func(requestOutcome) bool) {
+		for isLastTry := false; len(bodies) > 0; {
+			var templates []client.Request
+			for _, body := range bodies {
+				o := makeRequest(ctx, c, body)
+				if o.Problem != nil && o.Problem.Reason == request.ReasonHasClones && !isLastTry {
+					templates = append(templates, body)
+				} else if !yield(o) {
+					return
+				}
+			}
+			isLastTry, bodies = len(templates) == len(bodies), templates
+		}
+	}
 }
 
 func madeText(w io.Writer, r *requests.OpRequest, waits bool) {

@@ -24,7 +24,7 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  state     %s\n", stateText(r))
 	}
 	if r.Replaces != "" {
-		fmt.Fprintf(w, "  replaces  request %s, which can't run any more\n", op.Nonce(r.Replaces).Short())
+		fmt.Fprintf(w, "  replaces  request %s, which can't run any more. Any approvals that it had are dropped\n", op.Nonce(r.Replaces).Short())
 	}
 
 	switch s := r.OrderStatus(); {
