@@ -47,6 +47,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"earlier backups outlast the job", "1 add-job:0 vault-fails:0 remove:0 repair:0 wait:0 run-job:0"},
 		{"copied line lifts no protection", "1 add-job:0 remove:0 protect-backup:0 edit-notes:0 keep:0 wait:0"},
 		{"no pin outlasts the wait", "1 add-job:0 remove:0 vault-fails:0 keep:0 wait:1 repair:0 wait:3"},
+		{"forecast follows the host", "1 sign:0 remove:0 resize:0 remove:1 move-pools:241 wait-out:0"},
 		{"unfreeze gives notice", "1 sign:0 remove:0 freeze:0 wait:3 unfreeze:0 wait:0"},
 		{"disabled storage holds its guest", "1 sign:0 remove:0 storage-fails:1 wait:3 repair:0 wait-out:0"},
 		{"bin empties despite nights", "1 sign:0 remove:0 nights:3"},

@@ -22,6 +22,7 @@ type orderStatus struct {
 
 	WaitsFor     string    `json:"waits_for"`
 	WillRun      bool      `json:"will_run"`
+	Blocked      bool      `json:"blocked"`
 	MayHaveRun   bool      `json:"may_have_run"`
 	RunsAt       time.Time `json:"runs_at"`
 	EndedAt      time.Time `json:"ended_at"`
@@ -29,7 +30,8 @@ type orderStatus struct {
 }
 
 func (s orderStatus) String() string {
-	return fmt.Sprintf("{%s %s%s, will run: %t, may have run: %t, guest: %s}", s.Phase, s.WaitsFor, s.Outcome, s.WillRun, s.MayHaveRun, s.Guest)
+	return fmt.Sprintf("{%s %s%s, will run: %t, blocked: %t, may have run: %t, guest: %s}",
+		s.Phase, s.WaitsFor, s.Outcome, s.WillRun, s.Blocked, s.MayHaveRun, s.Guest)
 }
 
 func (s orderStatus) isOver() bool { return s.Phase == "ended" || s.Phase == "stranded" }
@@ -212,6 +214,11 @@ func (w *world) judgeReport() {
 		if outcome := outcomes[nonce[:8]]; !want.fitsReport(outcome, notes) {
 			w.breach("law 6, readers differ", "of order %.8s, the report's row says %q, its notes %q, and the status %s",
 				nonce, outcome, notes, want)
+		}
+
+		forecast := regexp.MustCompile(`Request ` + nonce[:8] + ` by .*?”\. Status: waiting(, but it can)?`).FindStringSubmatch(page)
+		if forecast != nil && (forecast[1] != "") != want.Blocked {
+			w.breach("law 6, forecasts differ", "the report says %q, and the status %s", forecast[0], want)
 		}
 	}
 }

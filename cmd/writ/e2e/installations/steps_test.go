@@ -108,6 +108,8 @@ var kinds = []kind{
 	{"protect-backup", "pins", (*world).protectBackup},
 	{"edit-notes", "pins", (*world).editNotes},
 	{"vault-fails", "pins", (*world).vaultFails},
+	{"resize", "forecasts", (*world).resize},
+	{"move-pools", "forecasts", (*world).movePools},
 	{"repair", everyday, (*world).repair},
 	{"no-bin", "", (*world).dropBin},
 	{"refuse", "", (*world).refuse},
@@ -125,6 +127,7 @@ var motifs = map[string]string{
 	"numbers":   "back-up remove keep reuse restore remove-kept",
 	"rollbacks": "snapshot sign tidy roll-back remove",
 	"pins":      "remove protect-backup edit-notes run-job keep wait",
+	"forecasts": "remove approve move-pools",
 	"backups":   "remove remove host-fails restore repair wait",
 }
 
@@ -165,6 +168,9 @@ func randomHistory(seed uint64) history {
 	}
 	if seed%3 == 0 {
 		topics = append(topics, "rules")
+	}
+	if seed%8 == 7 {
+		topics = append(topics, "forecasts")
 	}
 	if seed%4 == 2 {
 		topics = append(topics, "pins")

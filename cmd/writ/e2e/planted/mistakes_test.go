@@ -531,6 +531,12 @@ var mistakes = []mistake{
 		test: "TestLawsHoldInKnownHistories/unfreeze_gives_notice",
 	},
 	{
+		is:   "a changed row of the cluster's list causes no check",
+		cost: "for a day, writ promises a destroy that it will refuse",
+		in:   "keeper.compareRow", change: alwaysTrue("wanted"),
+		test: "TestLawsHoldInKnownHistories/forecast_follows_the_host",
+	},
+	{
 		is:   "pins count as set after a failure",
 		cost: "a job prunes a waiting guest's earlier backups, and people weren't warned",
 		in:   "keeper.pinAll", change: alwaysFalse("failure"),
