@@ -215,7 +215,7 @@ func (w *world) judgeReportAgainstHost(ran []*seenOrder) {
 		}
 
 		s, isKnown := w.statusAt(w.at, o.nonce)
-		needsRow := rows != nil && isKnown && s.Outcome != "declined" && s.Outcome != "kept" // those have a note instead
+		needsRow := rows != nil && isKnown && s.Outcome != "declined" && !s.wasOnce("kept") // those have a note instead
 		if outcome == "no-effect" || (outcome == "" && needsRow) {
 			w.breach("law 8, report", "%s has run, but its outcome is %q", o, outcome)
 		}

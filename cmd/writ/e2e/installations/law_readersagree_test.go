@@ -25,6 +25,7 @@ type orderStatus struct {
 	Blocked      bool      `json:"blocked"`
 	MayHaveRun   bool      `json:"may_have_run"`
 	RunsAt       time.Time `json:"runs_at"`
+	EndedBy      string    `json:"ended_by"`
 	EndedAt      time.Time `json:"ended_at"`
 	WaitingSince time.Time `json:"waiting_since"`
 }
@@ -35,6 +36,11 @@ func (s orderStatus) String() string {
 }
 
 func (s orderStatus) isOver() bool { return s.Phase == "ended" || s.Phase == "stranded" }
+
+// wasOnce reports whether the order has an outcome, or had it before its keep turned out to be too late.
+func (s orderStatus) wasOnce(outcome string) bool {
+	return outcome == s.Outcome || (outcome == "kept" && s.Outcome == "vanished" && s.EndedBy != "")
+}
 
 // dependsOnHost reports whether the status rests on what the leader has found, or has yet to find.
 func (s orderStatus) dependsOnHost() bool {
@@ -132,7 +138,7 @@ func (w *world) compareReaders(g *guest, nonce string, want orderStatus) {
 	if hooked.Outcome == "succeeded" && hooked.Guest == "destroying" {
 		w.breach("law 6, webhook", "of order %.8s of %s, a webhook has said %s", nonce, g, hooked)
 	}
-	if hooked.Outcome != "" && hooked.Outcome != "failed" && hooked.Outcome != want.Outcome {
+	if hooked.Outcome != "" && hooked.Outcome != "failed" && !want.wasOnce(hooked.Outcome) {
 		w.breach("law 6, readers differ", "of order %.8s of %s, a webhook has said %s, and its status says %s", nonce, g, hooked, want)
 	}
 	isAnnounced := want.Outcome == "succeeded" || want.Outcome == "kept"
@@ -237,7 +243,7 @@ func (s orderStatus) fitsReport(outcome string, notes []string) bool {
 	}
 	stillWaits := s.Outcome == "" && slices.Contains([]string{"waiting", "due", "stranded"}, s.Guest)
 	contradicts := func(note string) bool {
-		return note != word && slices.Contains([]string{"waiting", "kept", "declined"}, note)
+		return note != word && !s.wasOnce(note) && slices.Contains([]string{"waiting", "kept", "declined"}, note)
 	}
 	return slices.Contains(allowed, outcome) && !slices.ContainsFunc(notes, contradicts) && (!stillWaits || slices.Contains(notes, word))
 }
