@@ -89,24 +89,24 @@ func (w *world) movePools(d *dice) bool {
 		w.breach("law 5, left pool", "%s has left its pool, and writ doesn't list that", g)
 	}
 
-	staysOut := d.roll(3) == 0
-	if staysOut {
+	if staysOut := d.roll(3) == 0; staysOut && g.waits() {
 		w.pass(time.Until(g.row.Status.RunsAt) + time.Minute)
 		if !g.goneAt.IsZero() {
 			w.breach("law 6, prediction", "%s was destroyed, although its status said that it can't be", g)
 		}
-	} else {
-		g.releasedAt = time.Now() // people get a notice period
-		join()
+		w.reload(usual, "alice takes that back")
+		return true
 	}
 
+	// From now on the guest must go, after a new notice period.
+	g.releasedAt = time.Now()
+	join()
 	w.reload(usual, "alice takes that back")
 	leave()
-	if g.touched = 0; g.grant != nil {
+
+	g.touched = 0
+	if g.grant != nil {
 		g.grant.since = nil
-	}
-	if staysOut {
-		g.touch(changedGuest)
 	}
 	return true
 }
