@@ -263,7 +263,7 @@ func TestDifferenceThatAReaderFindsIsCheckedOnce(t *testing.T) {
 		}
 
 		// The reader sees a difference that is gone at each check.
-		original := w.guest().Began.Fingerprint.Config
+		original := w.host.See(105).Config.Fingerprint
 		checks := w.checksDuring(func() {
 			for range 3 {
 				w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "other" })
@@ -275,6 +275,7 @@ func TestDifferenceThatAReaderFindsIsCheckedOnce(t *testing.T) {
 		if checks != 1 {
 			t.Errorf("one difference has caused %d checks", checks)
 		}
+		w.wantState(bin.StateWaiting, "")
 
 		w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "a third" })
 		w.desk.Obstacles(t.Context(), r)
