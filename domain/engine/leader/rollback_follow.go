@@ -38,9 +38,10 @@ func (e *Elector) KeepMark(t *Term) {
 	}
 }
 
-// waitAndKeepMark is a standby's wait between two checks of the leader.
+// waitAndKeepMark is a standby's wait between two checks of the leader. Slow reads count towards it, or they would delay a takeover.
 func (e *Elector) waitAndKeepMark(d time.Duration) error {
-	for left := d; left > 0; left -= followEvery {
+	end := e.cfg.Clock.Now().Add(d)
+	for left := d; left > 0; left = min(left-followEvery, end.Sub(e.cfg.Clock.Now())) {
 		if err := e.waitToTryAgain(e.stopping, min(left, followEvery)); err != nil {
 			return err
 		}

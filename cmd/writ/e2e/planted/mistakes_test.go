@@ -173,7 +173,7 @@ var mistakes = []mistake{
 	{
 		is:   "old copy of the ledger is not detected",
 		cost: "a restored backup repeats operations that it doesn't know",
-		in:   "leader.readFromMark", change: alwaysFalse("Position", "0"),
+		in:   "leader.findMarked", change: alwaysTrue("Position", "0"),
 		test: "TestLedgerAgainstItsMark",
 	},
 	{

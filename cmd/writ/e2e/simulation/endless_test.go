@@ -42,8 +42,8 @@ func lastPlayed(output []byte) (seed uint64, rest []byte) {
 
 func TestHistoryThatFillsMemoryFailsWithItsSeed(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	_, err := playApart(t, requestedKind, []uint64{7, 8}, 64<<20)
-	if err == nil || !strings.Contains(err.Error(), "seed 7 did not end") || !strings.Contains(err.Error(), "64 MiB") {
+	_, err := playApart(t, requestedKind, []uint64{7, 8}, 24<<20)
+	if err == nil || !strings.Contains(err.Error(), "seed 7 did not end") || !strings.Contains(err.Error(), "24 MiB") {
 		t.Errorf("got %.300v, want the seed and the limit", err)
 	}
 }
