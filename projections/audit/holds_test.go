@@ -9,6 +9,8 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
@@ -40,7 +42,7 @@ func TestVerifyOnlyNotesOpsThatAWaitWouldHold(t *testing.T) {
 	}
 }
 
-// The engine of this world knows nothing of keeps, so it destroys the guest in every case.
+// The engine of this world finds no stream of the guest, so it destroys the guest in every case.
 func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 	type scene struct {
 		keep, add func()
@@ -77,6 +79,7 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 				w, f.s = f.World, f.Start("node-a", 0)
 				defer f.s.Stop()
 				<-f.s.Engine.Ready()
+				f.s.Store.Change(hideGuestStreams)
 				own, err := f.Make(f.s, 105)
 				if err != nil {
 					t.Fatal(err)
@@ -104,6 +107,15 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 				t.Errorf("got %+v, want %d of kind %s", got.Findings, c.ignored, audit.KeepIgnored)
 			}
 		})
+	}
+}
+
+func hideGuestStreams(store *storetest.Faulty) {
+	store.OnRead = func(c storetest.ReadCall) (int, error) {
+		if strings.HasPrefix(string(c.Stream), bin.StreamPrefix) {
+			return 0, eventstore.ErrStreamNotFound
+		}
+		return 0, nil
 	}
 }
 
