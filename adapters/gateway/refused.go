@@ -66,6 +66,9 @@ func (g *Gateway) refusalRecorder(r *http.Request, c call.Call, who Caller, stat
 	of := callRecord(r, c, who, nil)
 	of.Path = text.Shorten(of.Path, maxRefusedText)
 	of.Params = of.Params[:min(len(of.Params), maxRefusedParams)]
+	if reason := callerReasonOf(r); reason != "" { // the call may get no order, which would have it
+		of.Params = append(of.Params, change.Param{Name: reasonHeader, Value: new(strings.ToValidUTF8(reason, "\uFFFD"))})
+	}
 	for _, p := range of.Params {
 		if p.Value != nil {
 			*p.Value = text.Shorten(*p.Value, maxRefusedText)

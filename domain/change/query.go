@@ -1,9 +1,12 @@
 package change
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A Query selects changes. A change must match every field that is set. Gaps only have a time, so they match the rest
@@ -11,6 +14,7 @@ import (
 type Query struct {
 	Outcomes []Outcome // any of these
 	VMID     int
+	Type     op.GuestType // with VMID: leaves out the calls whose path names a guest of the other type
 	Node     string
 	Person   string // a user, with or without the realm; a user's token; or a client
 	Search   string // in any member that people read: see Mentions
@@ -68,7 +72,7 @@ func (q *Query) Matches(c *Change) bool {
 		return false
 	case c.Gap != nil:
 		return true
-	case q.VMID != 0 && !c.Concerns(q.VMID):
+	case q.VMID != 0 && (!c.Concerns(q.VMID) || NamesOtherType(c.Path, q.Type)):
 		return false
 	case q.Name != "" && !c.hasName(q.Name) && !slices.ContainsFunc(q.Lives, c.isDuring):
 		return false
@@ -80,6 +84,21 @@ func (q *Query) Matches(c *Change) bool {
 
 	isOfSearchedGuest := q.Name == "" && slices.ContainsFunc(q.Lives, c.isDuring)
 	return q.Search == "" || isOfSearchedGuest || c.contains(strings.ToLower(q.Search))
+}
+
+// typeInName matches the type of a guest in a path, in a target's description, and in the name of a backup or of a container's volume.
+var typeInName = map[op.GuestType]*regexp.Regexp{
+	op.QEMU: regexp.MustCompile(`\bqemu[/ -]\d|backup/vm/\d`),
+	op.LXC:  regexp.MustCompile(`\b(?:lxc|subvol|basevol)[/ -]\d|backup/ct/\d`),
+}
+
+// NamesOtherType reports whether a path or a target belongs to a guest of another type than the wanted one, which may be empty.
+func NamesOtherType(name string, wanted op.GuestType) bool {
+	other := typeInName[op.QEMU]
+	if wanted == op.QEMU {
+		other = typeInName[op.LXC]
+	}
+	return wanted != "" && other.MatchString(name)
 }
 
 // people returns the names under which a caller is known.

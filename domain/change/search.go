@@ -10,22 +10,38 @@ const minIDSearch = 8
 
 // Mentions reports whether a text contains a search, which must be in lower case. All lists search their texts with it.
 //
-// A number only matches as a whole: 106 finds "INV-106" and "web106", but neither "1060" nor the id "3a106f".
+// A number in the text must end where the search's does: INV-17 doesn't find "INV-170", and 127 doesn't find "127.0.0.1". A bare number
+// must also be a whole word, apart from letters around it: 106 finds "INV-106" and "web106", but not the id "3a106f".
 func Mentions(text, search string) bool {
-	if !strings.Contains(strings.ToLower(text), search) {
-		return false
-	}
-	if !isNumber(search) {
-		return true
-	}
+	text = strings.ToLower(text)
+	for from := 0; ; from++ {
+		i := strings.Index(text[from:], search)
+		if i < 0 {
+			return false
+		}
 
-	for word := range strings.FieldsFuncSeq(text, isSeparator) {
-		if strings.TrimFunc(word, unicode.IsLetter) == search {
+		from += i
+		if search == "" || standsAlone(text[:from], search, text[from+len(search):]) {
 			return true
 		}
 	}
-	return false
 }
+
+// standsAlone reports whether a match doesn't cut a number in two.
+func standsAlone(before, match, after string) bool {
+	cutsBefore := beginsWithDigit(match) && endsWithDigit(strings.TrimSuffix(before, "."))
+	cutsAfter := endsWithDigit(match) && beginsWithDigit(strings.TrimPrefix(after, "."))
+	if cutsBefore || cutsAfter {
+		return false
+	}
+
+	isInLongerWord := endsWithDigit(strings.TrimRightFunc(before, unicode.IsLetter)) || beginsWithDigit(strings.TrimLeftFunc(after, unicode.IsLetter))
+	return !isNumber(match) || !isInLongerWord
+}
+
+func beginsWithDigit(text string) bool { return text != "" && isNumber(text[:1]) }
+
+func endsWithDigit(text string) bool { return text != "" && isNumber(text[len(text)-1:]) }
 
 // BeginsID reports whether a search is enough of an id's beginning.
 func BeginsID(id, search string) bool {

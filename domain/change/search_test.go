@@ -15,8 +15,30 @@ func TestSearchMatchesNumbersAsAWhole(t *testing.T) {
 			t.Errorf("106 in %q: got %t, want %t", text, got, want)
 		}
 	}
+}
 
-	if !change.Mentions("INV-1060", "inv-106") {
-		t.Error("a text that isn't only a number doesn't match as a part")
+func TestSearchCutsNoNumberInTwo(t *testing.T) {
+	for _, c := range []struct {
+		text, search string
+		want         bool
+	}{
+		{"INV-17 is unpaid", "inv-17", true},
+		{"Pay INV-17.", "inv-17", true},
+		{"INV-170, then INV-17", "inv-17", true},
+		{"INV-170", "inv-17", false},
+		{"INV-17.2", "inv-17", false},
+		{"INV-170", "inv-", true},
+		{"217-web", "17-web", false},
+		{"2.17-web", "17-web", false},
+		{"127.0.0.1", "127", false},
+		{"10.0.0.101", "101", false},
+		{"10.0.0.101", "10.0.0.101", true},
+		{"10.0.0.101", "10.0.", true},
+		{"Größe 17", "größe 17", true},
+		{"", "", true},
+	} {
+		if got := change.Mentions(c.text, c.search); got != c.want {
+			t.Errorf("%q in %q: got %t", c.search, c.text, got)
+		}
 	}
 }

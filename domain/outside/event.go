@@ -112,7 +112,7 @@ func matches(q *change.Query, t op.Target, c change.Change) bool {
 	} else if q.VMID != 0 && t.Owner() == q.VMID { // a disk or backup counts as its guest's, as in the guest's story
 		anyGuest := *q
 		anyGuest.VMID = 0
-		return anyGuest.Matches(&c)
+		return anyGuest.Matches(&c) && !change.NamesOtherType(t.Volume, q.Type)
 	}
 	return q.Matches(&c)
 }

@@ -32,6 +32,27 @@ func (f *GuestFact) JoinCall(call GuestFact) {
 	}
 }
 
+// refusedCallIn returns the end of a call that had become an order, and has reached neither people nor a standing order.
+func refusedCallIn(e *eventstore.Recorded) (f GuestFact, found bool) {
+	var r client.Refused
+	if op.Unmarshal(e.Data, &r) != nil || r.Nonce == "" {
+		return f, false
+	}
+
+	f = GuestFact{At: r.At, Order: r.Nonce, VMID: r.Intent.Target.Owner(), Intent: &r.Intent, By: r.Client, Text: r.Why}
+	if r.Guest != nil {
+		f.Name, f.Identity = r.Guest.Name, identityOfClientGuest(*r.Guest)
+	}
+	return f, true
+}
+
+// refusedCall begins no order, because the client may repeat its call, which then becomes a request under the same nonce.
+func (t *storyBuilder) refusedCall(f *GuestFact) {
+	o := guestOrder{guest: t.storyOfOrder(f), first: f}
+	o.guest.refusedCalls = append(o.guest.refusedCalls, orderID(f.Order))
+	o.guest.add(f, "refused", f.By, because(f.By+"'s call "+o.what()+" was refused", f.Text))
+}
+
 func identityOfClientGuest(g client.Guest) *op.Identity {
 	return &op.Identity{
 		Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs,

@@ -94,6 +94,8 @@ func GuestFactOf(e *eventstore.Recorded, decodeOp func() (op.Event, error)) (f G
 		found = op.Unmarshal(e.Data, &made) == nil
 		g := made.Guest
 		f = GuestFact{At: made.At, VMID: g.VMID, Name: g.Name, By: made.Client, Text: made.UPID, Identity: identityOfClientGuest(g)}
+	case e.Type == client.TypeRefused:
+		f, found = refusedCallIn(e)
 	case e.Type == outside.TypeDestroyed:
 		d := new(outside.Destroyed)
 		found = op.Unmarshal(e.Data, d) == nil

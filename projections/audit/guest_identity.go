@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // Proxmox VE reuses VMIDs, so the events of one VMID can be about several guests. This file assigns each event to the history (the
@@ -196,7 +197,7 @@ func (t *storyBuilder) storyOfOrder(f *GuestFact) *GuestStory {
 	switch {
 	case f.Intent.Target.Guest == nil:
 		return t.storyOfVolume(f)
-	case f.Type != op.TypeStarted && f.Type != op.TypeVoided && f.Identity != nil: // a request has just read the guest
+	case f.Type == request.TypeMade && f.Identity != nil: // a request has just read the guest
 		return t.storyOfObserved(f, *f.Identity)
 	case t.launched[f.Order] != nil:
 		return t.storyOfObserved(f, *t.launched[f.Order])

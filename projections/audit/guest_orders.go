@@ -243,9 +243,11 @@ func (o *guestOrder) succeeded(f *GuestFact) {
 
 	if class == op.RestoreOverwrite {
 		s.forgetRestoredValues()
-		s.become(FateExists, "was replaced by a backup"+when+". "+o.authority())
+		s.become(FateExists, "")
+		s.lossText = "was replaced by a backup" + when + ". " + o.authority()
 	} else if class == op.SnapshotRollback {
 		s.id.VMGenID = ""
+		s.lossText = "was rolled back to its snapshot " + o.first.Intent.Params.Snapshot + when + ". " + o.authority()
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/seal"
@@ -92,7 +93,7 @@ func (r *GuestRecord) observe(e Observed) (f GuestFact, found bool) {
 		r.calls[call.Order] = call
 	}
 	if f, found = e.GuestFact(); found {
-		if call, isFirst := r.calls[f.Order]; isFirst {
+		if call, isFirst := r.calls[f.Order]; isFirst && f.Type != client.TypeRefused {
 			f.JoinCall(call)
 			delete(r.calls, f.Order)
 		}

@@ -56,6 +56,8 @@ type GuestStory struct {
 	keptByRestore       bool                   // its newest keep is one that a restore has repeated
 	createdBy           string                 // the host's task
 	fateText            string                 // the headline, without the guest's name
+	lossText            string                 // its newest rollback or restore, in the same form
+	refusedCalls        []string               // their ids
 	candidates          []Candidate
 	omitted             bool // it only stands for other guests: see [GuestRecord.Omit]
 }
@@ -63,7 +65,7 @@ type GuestStory struct {
 // A StoryEntry is one thing that happened to a guest.
 type StoryEntry struct {
 	At       time.Time `json:"at"`
-	Kind     string    `json:"kind" enum:"created,changed,renamed,requested,approved,withdrawn,late-no,expired,waiting,stranded,kept,done,failed,unknown,protected,destroyed,outside,missing"`
+	Kind     string    `json:"kind" enum:"created,changed,renamed,requested,approved,withdrawn,refused,late-no,expired,waiting,stranded,kept,done,failed,unknown,protected,destroyed,outside,missing"`
 	By       string    `json:"by,omitempty" doc:"The person or program that acted. Omitted if writ did, or if the record doesn't show it."`
 	Text     string    `json:"text"`
 	Order    string    `json:"order,omitempty" doc:"The id of its order, if it has one."`
@@ -98,6 +100,8 @@ func tellStories(vmid int, facts []*GuestFact, changes []change.Change, restores
 			t.stories = append(t.stories, &GuestStory{Fate: FateDestroyed, GoneAt: f.At, lastSeen: f.At, omitted: true})
 		case client.TypeMadeGuest:
 			t.created(f)
+		case client.TypeRefused:
+			t.refusedCall(f)
 		case outside.TypeDestroyed:
 			t.destroyedOutside(f)
 		case bin.TypeKeepCarried:
@@ -174,7 +178,8 @@ func (t *storyBuilder) destroyedOutside(f *GuestFact) {
 		s.become(FateUnknown, fmt.Sprintf("may be partly destroyed: %s tried that outside writ at %s", by, toSecond(d.Time)))
 	case d.Replaced:
 		s.forgetRestoredValues()
-		s.become(FateExists, fmt.Sprintf("was replaced by a backup outside writ, by %s at %s", by, toSecond(d.Time)))
+		s.become(FateExists, "")
+		s.lossText = fmt.Sprintf("was replaced by a backup outside writ, by %s at %s", by, toSecond(d.Time))
 	default:
 		s.endByTask(f, FateDestroyedOutside, fmt.Sprintf("was destroyed outside writ, without approval, by %s at %s", by, toSecond(d.Time)))
 	}
@@ -263,14 +268,28 @@ func (s *GuestStory) markMissing(f *GuestFact, sign string) {
 // name also works for a story that was decoded from JSON, and so has no id.
 func (s *GuestStory) name() string { return cmp.Or(s.id.Name, s.Name, fmt.Sprint("Guest ", s.VMID)) }
 
+// summary puts the loss of data first.
+func (s *GuestStory) summary() string {
+	if s.IsGone() || s.Fate == FateUnknown || s.lossText == "" || s.fateText == "" {
+		return cmp.Or(s.fateText, s.lossText, "has no destroy on record")
+	}
+	return s.lossText + ". The guest " + s.fateText
+}
+
 func (s *GuestStory) finish(restores request.Rollbacks) {
+	for _, id := range s.refusedCalls {
+		if !slices.Contains(s.Orders, id) {
+			s.Orders = append(s.Orders, id)
+		}
+	}
+
 	slices.SortStableFunc(s.Entries, func(a, b StoryEntry) int { return a.At.Compare(b.At) })
 	s.Type, s.Name, s.Identity = SafeLine(string(s.id.Type)), SafeLine(s.id.Name), SafeLine(cmp.Or(s.id.SMBIOSUUID, s.id.WritID))
 	title := s.name()
 	if s.Name != "" {
 		title += fmt.Sprintf(" (%s %d)", cmp.Or(s.Type, "guest"), s.VMID)
 	}
-	s.Headline = sentence(title + " " + cmp.Or(s.fateText, "has no destroy on record"))
+	s.Headline = sentence(title + " " + s.summary())
 	for _, r := range restores {
 		if at := r.At; at.After(s.After) && (!s.IsGone() || at.Before(s.GoneAt)) {
 			s.doubt("An older copy of the ledger was accepted at %s, so earlier events may be missing", toSecond(at))

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
@@ -43,46 +42,29 @@ func (p *parties) involveSettlers(r *op.Resolved) {
 	}
 }
 
-// noteRequester keeps the caller of a new request. For a removal, it also keeps the requester: the op that puts the guest into the
-// recycle bin only names the caller, and is the removal's only row while the guest waits.
-func noteRequester(view *projections.Changes, n op.Nonce, made *request.Made) {
-	view.SetValue(partiesOf+string(n), parties{AskedBy: made.AskedBy, Origin: made.Origin})
+// A removalOrder is the newest order of a stay in the recycle bin. The recycle bin's own ops only name the stay and their caller.
+type removalOrder struct {
+	Nonce       op.Nonce `json:"nonce"`
+	RequestedBy string   `json:"requested_by"`
+}
 
+func noteRemoval(view *projections.Changes, n op.Nonce, made *request.Made) {
 	d, err := request.ParseDocument(made.Document)
 	if err == nil && d.SetAside != "" && !d.AtOnce {
-		view.Set(removedBy+string(d.SetAside), []byte(d.RequestedBy))
+		view.SetValue(removedBy+string(d.SetAside), removalOrder{n, d.RequestedBy})
 	}
 }
 
-// noteApprover keeps who approved a request, and the caller that submitted the signature.
-func noteApprover(ctx context.Context, view *projections.Changes, n op.Nonce, e eventstore.Recorded) error {
-	var approved request.Approved
-	if op.Unmarshal(e.Data, &approved) != nil {
-		return nil //nolint:nilerr // the audit reports events that can't be read
-	}
-	p, err := projections.Row[parties](ctx, view, partiesOf+string(n))
-	if err != nil {
-		return err
+// linkRemoval adds its removal to the new row of one of the recycle bin's own ops.
+func (r *row) linkRemoval(ctx context.Context, view *projections.Changes) error {
+	if r.stay == "" {
+		return nil
 	}
 
-	p.involve(approved.Person)
-	p.involve(approved.SubmittedBy)
-	view.SetValue(partiesOf+string(n), p)
-	return nil
-}
-
-// takeParties adds the parties of its request to a new row.
-func (r *row) takeParties(ctx context.Context, view *projections.Changes) error {
-	if r.marks != "" {
-		requester, _, err := view.Get(ctx, removedBy+r.marks)
-		r.involve(string(requester))
-		return err
-	}
-
-	p, err := projections.Row[parties](ctx, view, partiesOf+r.Nonce)
-	r.AskedBy, r.Origin = p.AskedBy, p.Origin
-	for _, name := range p.Involved {
-		r.involve(name)
+	removal, err := projections.Row[removalOrder](ctx, view, removedBy+r.stay)
+	r.ForOrder = removal.Nonce
+	if r.Class == op.GuestSetAside {
+		r.involve(removal.RequestedBy)
 	}
 	return err
 }

@@ -32,6 +32,10 @@ type Query struct {
 	OpID   string // of any of the op's attempts
 	// WithVolumes extends VMID to the disks and backups that are named after it.
 	WithVolumes bool
+	// Type limits VMID to the guests of one type.
+	Type op.GuestType
+	// WithoutOp selects the orders that have no op, instead of ops.
+	WithoutOp bool
 	// EverFailed selects ops with a failed attempt, whatever became of them.
 	EverFailed bool
 
@@ -55,7 +59,7 @@ type Query struct {
 	From, Until time.Time
 	// NameFrom and NameUntil limit the search for Name to the time in which a guest had it. Zero: no limit.
 	NameFrom, NameUntil time.Time
-	// PageEnds ends a page of decisions early, before the first one that is older. Optional.
+	// PageEnds ends a page of decisions, or of orders without an op, early, before the first one that is older. Optional.
 	PageEnds time.Time
 	// KeepsOnce leaves out the op that unmarks a kept guest, if the query also selects the request that the keep withdrew.
 	// Outcomes doesn't count for that, so that a keep never has two outcomes. It also leaves out pins and their lifts, unless the query
@@ -63,6 +67,8 @@ type Query struct {
 	KeepsOnce bool
 	// ByEffect sorts and selects an op by its Retried, if it has one. Paging can then miss an op that takes effect meanwhile.
 	ByEffect bool
+	// ByChange does the same with Changed.
+	ByChange bool
 
 	// Current makes List include every event that is on record, or fail.
 	Current bool
@@ -203,8 +209,9 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 
 	from, indexed := rows, false
 	switch {
-	case len(q.States) > 0 && !slices.ContainsFunc(q.States, func(s State) bool { return !slices.Contains(unendedStates, s) }),
-		slices.Equal(q.Outcomes, []Outcome{Running}):
+	case q.WithoutOp:
+		from = withoutOp
+	case q.onlyUnended() && !q.ByChange: // that list has no copies
 		from = unended
 	case q.VMID != 0:
 		from, indexed = guestKey(q.VMID), true
@@ -218,7 +225,7 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 			return Page{}, fmt.Errorf("list ops: %w", err)
 		case key >= end:
 			return page, nil
-		case examined == maxRows:
+		case examined == maxRows, q.WithoutOp && (Cursor{at: key}).Began().Before(q.PageEnds):
 			page.Next = &Cursor{format, key}
 			return page, nil
 		}
@@ -249,6 +256,11 @@ func list(ctx context.Context, view projections.ViewReader, q Query) (page Page,
 		}
 	}
 	return page, nil
+}
+
+func (q *Query) onlyUnended() bool {
+	mayHaveEnded := func(s State) bool { return !slices.Contains(unendedStates, s) }
+	return (len(q.States) > 0 && !slices.ContainsFunc(q.States, mayHaveEnded)) || slices.Equal(q.Outcomes, []Outcome{Running})
 }
 
 // bounds returns the first key that may be on the page, and the first one after the page.
@@ -310,7 +322,7 @@ func (q *Query) matchesButPerson(o *Op) bool {
 }
 
 func (q *Query) matchesVMID(t op.Target) bool {
-	return q.VMID == 0 || ((t.Guest != nil || q.WithVolumes) && t.Owner() == q.VMID)
+	return q.VMID == 0 || ((t.Guest != nil || q.WithVolumes) && t.Owner() == q.VMID && !change.NamesOtherType(t.String(), q.Type))
 }
 
 func (q *Query) hasOrder(n op.Nonce) bool { return q.Orders[string(n[:min(len(n), shortID)])] }
@@ -325,7 +337,8 @@ func (o *Op) everFailed() bool { return o.Attempt > 1 || o.Kind != "" }
 const shortID = 8
 
 func (o *Op) contains(lower string) bool {
-	if change.BeginsID(string(o.Nonce), lower) || change.BeginsID(o.OpID, lower) || o.Identity == lower {
+	begins := func(id string) bool { return change.BeginsID(id, lower) }
+	if begins(string(o.Nonce)) || begins(o.OpID) || begins(string(o.Standing)) || o.Identity == lower {
 		return true
 	}
 	texts := append([]string{string(o.Class), o.Title, o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)

@@ -42,6 +42,9 @@ type row struct {
 	Position eventstore.Position `json:"position"` // of the newest event
 	// Retried is when the newest attempt began, unless that is the first.
 	Retried time.Time `json:"retried,omitzero"`
+	Changed time.Time `json:"changed,omitzero"`
+	// WithoutOp is the outcome of an order that has no op. Began is then the time of its call, its request or its end.
+	WithoutOp Outcome `json:"without_op,omitempty"`
 
 	Class   op.Class       `json:"class,omitempty"`
 	Title   string         `json:"title,omitempty"`
@@ -70,9 +73,10 @@ type row struct {
 	SetAside op.Nonce `json:"set_aside,omitzero"`
 	VoidedBy string   `json:"voided_by,omitempty"`
 	// Unmarks is the stay whose marks a guest-keep removes.
-	Unmarks string `json:"unmarks,omitempty"`
+	Unmarks  string   `json:"unmarks,omitempty"`
+	ForOrder op.Nonce `json:"for_order,omitzero"`
 
-	marks string // the stay for which a guest-set-aside marks its guest; not stored
+	stay string // in the recycle bin, if the op is one of its own; not stored
 }
 
 // begin returns the row of an op that starts with this event.
@@ -99,6 +103,11 @@ func (r *row) follow(rec projections.Event) {
 		r.Began = h.At
 	}
 	r.Class, r.Target = h.Class, h.Target
+
+	resolution, _ := op.ResolutionIn(e)
+	if isNews := rec.Type == op.TypeStarted || rec.Type == op.TypeVoided || resolution != nil; isNews && r.Next > 1 {
+		r.Changed = h.At
+	}
 
 	switch e := e.(type) {
 	case *op.Started:
@@ -127,9 +136,7 @@ func (r *row) follow(rec projections.Event) {
 		if e.Class == op.GuestKeep {
 			r.Unmarks = e.Intent.Params.SetAside
 		}
-		if e.Class == op.GuestSetAside {
-			r.marks = e.Intent.Params.SetAside
-		}
+		r.stay = e.Intent.Params.SetAside
 		if e.Keyless {
 			r.RequestedBy = bin.CallerOrNone(e.SubmittedBy)
 		} else {
@@ -139,9 +146,7 @@ func (r *row) follow(rec projections.Event) {
 			r.Standing = e.Standing.Order
 		}
 		for _, s := range e.Signers {
-			if len(r.Signers) < maxSigners && !slices.Contains(r.Signers, s.Person) {
-				r.Signers = append(r.Signers, s.Person)
-			}
+			r.addSigner(s.Person)
 		}
 	case *op.Launching:
 		r.Node = e.Node
@@ -166,7 +171,13 @@ func (r *row) follow(rec projections.Event) {
 	}
 }
 
-// readRequest stores the details of an op that was withdrawn before it began. The op's own stream lacks them.
+func (r *row) addSigner(person string) {
+	if len(r.Signers) < maxSigners && !slices.Contains(r.Signers, person) {
+		r.Signers = append(slices.Clip(r.Signers), person) // copies of a row share the array
+	}
+}
+
+// readRequest stores the details of an order whose op hasn't begun.
 func (r *row) readRequest(document []byte) {
 	d, err := request.ParseDocument(document) // unverified, but the service has written it
 	if err != nil {
@@ -175,6 +186,7 @@ func (r *row) readRequest(document []byte) {
 	r.Class = d.Class
 	r.Target = d.Target
 	r.Name = d.Expect.Name
+	r.Standing = d.StandingOrder
 	if !d.AtOnce { // the guest stays in the recycle bin when people decline to destroy it early
 		r.SetAside = d.SetAside
 	}
@@ -222,6 +234,10 @@ func (r *row) outcome() Outcome {
 	if r.Corrupt != "" {
 		return Unknown
 	}
+	if r.WithoutOp != "" {
+		return r.WithoutOp
+	}
+
 	s := statusByState[r.State]
 	s.Effect = r.Effect
 	return Outcome(s.ListedOutcome(r.Blocked, r.Recalled))
@@ -256,7 +272,7 @@ func (r *row) op() Op {
 		Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
 		Reason: r.Reason, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Origin: r.Origin, Involved: r.Involved, Identity: r.Identity,
 		Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
-		Title: r.Title, Values: r.Values, Retried: r.retriedWithEffect(),
+		Title: r.Title, Values: r.Values, Retried: r.retriedWithEffect(), Changed: r.Changed, ForOrder: r.ForOrder,
 	}
 }
 
@@ -319,12 +335,13 @@ const (
 	asked   = "q" // with its nonce: the document of a request that hasn't ended
 
 	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
-	partiesOf  = "w" // with its nonce: the parties of such a request
-	removedBy  = "s" // with the id of a stay in the recycle bin: its newest requester
-	called     = "c" // with its nonce: a call at the gateway that has neither a request nor an op
+	removedBy  = "s" // with the id of a stay in the recycle bin: its newest order
 	byRemoval  = "r" // see removalKey
 	byKeep     = "k" // see indexKeep
 	leftovers  = "l" // see leftoverKey
+
+	withoutOp        = "w" // with a sort key: the row of an order that has no op
+	withoutOpByNonce = "c"
 
 	decisions    = "d" // with a sort key
 	newestPolicy = "p"

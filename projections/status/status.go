@@ -1,12 +1,12 @@
 // Package status lists and counts all ops, newest first, with filters by state, class, guest, node,
-// people, text and time. It also lists people's decisions: approvals, freezes and changes of the policy.
+// people, text and time. It also lists the orders that have no op, and people's decisions: approvals, freezes and changes of the policy.
 //
 // [View] is the projection that builds the view, [Ops] answers queries from it. The view
 // lags behind the ledger, and each answer says how far. Code that acts on an op reads
 // the op's own stream.
 //
 // Each op has one row. Its key is when the op began, which never changes, so a key can
-// serve as a cursor. A filter scans the rows, or those of one guest. For the copy of a retried op's row, see indexRetry.
+// serve as a cursor. A filter scans the rows, or those of one guest. For the copy of a row that has changed later, see indexChange.
 package status
 
 import (
@@ -54,7 +54,7 @@ type Outcome string
 
 // The outcomes. In Blocked, the target was not the one that people had signed for, and nothing was
 // sent. Unsuccessful ops failed for another reason. In Unknown, the effect is unknown, or the stream
-// is corrupt.
+// is corrupt. Only an order without an op is Waiting or Refused.
 const (
 	Running      Outcome = "running"
 	Done         Outcome = "done"
@@ -62,6 +62,8 @@ const (
 	Unsuccessful Outcome = "failed"
 	Unknown      Outcome = "unknown"
 	Withdrawn    Outcome = "withdrawn"
+	Waiting      Outcome = "waiting"
+	Refused      Outcome = "refused"
 )
 
 // An Op is the status of one op.
@@ -82,6 +84,8 @@ type Op struct {
 	Began, Since time.Time
 	// Retried is when a later attempt began that has ended with an effect, or may have. Otherwise it is zero.
 	Retried time.Time
+	// Changed is when the newest attempt began, or the op was voided or settled. It is zero if that was its first event.
+	Changed time.Time
 	// Position refers to the newest event or, in a corrupt stream, to the first bad one.
 	Position eventstore.Position
 
@@ -119,6 +123,8 @@ type Op struct {
 	// SetAside is the stay in the recycle bin that ended when the op was withdrawn. VoidedBy withdrew it; empty if the service did.
 	SetAside op.Nonce
 	VoidedBy string
+	// ForOrder is the removal for which the recycle bin has run this op of its own.
+	ForOrder op.Nonce
 	// Corrupt is why writ can't have written the stream; empty if it can.
 	Corrupt string
 	// Cursor begins a page with this op.
@@ -128,7 +134,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 20
+const format = 21
 
 var gateStreams = op.GateStream("")
 
@@ -148,7 +154,8 @@ func (View) Filter() eventstore.Filter {
 // op as corrupt.
 func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	if n, ok := request.NonceOfStream(string(e.Stream)); ok {
-		if err := follow(ctx, view, n, e.Recorded); err != nil {
+		keepDocument(view, n, e.Recorded)
+		if err := followRequest(ctx, view, n, e.Recorded); err != nil {
 			return err
 		}
 		return recordDecision(ctx, view, e.Recorded)
@@ -161,8 +168,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 		return nil
 	}
 	if strings.HasPrefix(string(e.Stream), client.StreamPrefix) {
-		noteCall(view, e.Recorded)
-		return nil
+		return followCall(ctx, view, e.Recorded)
 	}
 	if strings.HasPrefix(string(e.Stream), gateStreams) {
 		return recordLateCall(ctx, view, e.Recorded)
@@ -184,6 +190,7 @@ func followOp(ctx context.Context, view *projections.Changes, e projections.Even
 		}
 	}
 
+	changed := r.Changed
 	r.follow(e)
 	if !known && r.State == op.StateVoided {
 		document, found, err := view.Get(ctx, asked+r.Nonce)
@@ -201,7 +208,7 @@ func followOp(ctx context.Context, view *projections.Changes, e projections.Even
 	}
 
 	if !known {
-		if err := errors.Join(r.takeCall(ctx, view), r.takeParties(ctx, view)); err != nil {
+		if err := errors.Join(r.replaceOrder(ctx, view), r.linkRemoval(ctx, view)); err != nil {
 			return err
 		}
 		at = []byte(sortKeyOf(r.Began, e.Position))
@@ -219,7 +226,7 @@ func followOp(ctx context.Context, view *projections.Changes, e projections.Even
 		view.Set(opIDKey(r.OpID), at)
 	}
 	indexGuest(view, &r, sortKey(at))
-	indexRetry(view, &r, sortKey(at))
+	indexChange(view, &r, sortKey(at), changed)
 	indexRemoval(view, &r, e.Recorded)
 	indexKeep(view, &r, at)
 	indexLeftovers(view, &r, e)
@@ -252,27 +259,23 @@ func readRow(ctx context.Context, view *projections.Changes, key string) (row, e
 	return r, err
 }
 
-// follow keeps the document and the parties of a request until it ends.
-func follow(ctx context.Context, view *projections.Changes, n op.Nonce, e eventstore.Recorded) error {
+// keepDocument keeps the document of a request until it ends.
+func keepDocument(view *projections.Changes, n op.Nonce, e eventstore.Recorded) {
 	switch e.Type {
 	case request.TypeMade:
-		view.Delete(called + string(n))
 		// The view of requests and the audit report what can't be read.
 		event, _ := request.Decode(e.Type, e.Data)
 		if made, ok := event.(*request.Made); ok {
 			view.Set(asked+string(n), made.Document)
-			noteRequester(view, n, made)
+			noteRemoval(view, n, made)
 			if made.ByAgent {
 				view.Set(unapproved+string(n), []byte{1})
 			}
 		}
 	case request.TypeApproved:
 		view.Delete(unapproved + string(n))
-		return noteApprover(ctx, view, n, e)
 	case request.TypeSubmitted, request.TypeWithdrawn, request.TypeExpired:
 		view.Delete(asked + string(n))
-		view.Delete(partiesOf + string(n))
 		view.Delete(unapproved + string(n))
 	}
-	return nil
 }

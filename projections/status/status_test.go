@@ -85,6 +85,9 @@ func TestStates(t *testing.T) {
 			if story.Op.Attempt > 0 {
 				want.Role, want.Name = "operator", "guest-105"
 			}
+			if story.Op.Attempt > 1 {
+				want.Changed = story.Op.Started.At
+			}
 			page := s.page(status.Query{})
 			want.Cursor = page.Ops[0].Cursor
 			page = s.page(status.Query{After: &want.Cursor}) // begins with it

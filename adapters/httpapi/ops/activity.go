@@ -16,8 +16,10 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -31,10 +33,11 @@ type activityInput struct {
 
 	Kind   string `query:"kind" enum:"operation,change" doc:"Only operations, or only changes."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of items to return."`
-	Cursor string `query:"cursor" maxLength:"200" doc:"The value of next from the previous page. It also works with different filters."`
+	Cursor string `query:"cursor" maxLength:"300" doc:"The value of next from the previous page. It also works with different filters."`
 
 	// Decisions are only listed on request, because older clients don't expect them in an item.
 	Decisions bool `query:"decisions" doc:"Also list approvals, standing orders, freezes and changes of the policy, unless kind or outcome is given."`
+	Orders    bool `query:"orders" doc:"Also list the orders that have no operation, and refused writs. An operation is then listed at the time in changed, and the class guest-destroy also selects the guests that were destroyed outside writ."`
 }
 
 // An Activity is one page of operations and changes.
@@ -56,6 +59,9 @@ type ActivityItem struct {
 	Outside *Destroyed `json:"destroyed_outside,omitempty" doc:"Something that was destroyed outside writ, or a late call."`
 
 	Decision *Decision `json:"decision,omitempty" doc:"What people decided. Only listed on request."`
+
+	Order       *OpItem            `json:"order,omitempty" doc:"An order that has no operation. began is the time of its call, its request or its end. Only listed on request."`
+	RefusedWrit *audit.RefusedWrit `json:"refused_writ,omitempty" doc:"A writ that the gate has refused. Only listed on request."`
 }
 
 // A Decision is an approval, a freeze, the end of a freeze, or a change of the policy.
@@ -130,6 +136,8 @@ type activityPart struct {
 	rest time.Time
 	// lag says how recent the part is. It is nil unless the part comes from a view.
 	lag *projections.Lag
+	// gaps say what else the part may lack.
+	gaps []string
 }
 
 type datedItem struct {
@@ -146,9 +154,6 @@ func (p *activityPart) newest() time.Time {
 	return p.rest
 }
 
-// beginning is the cursor for the first page of all lists.
-const beginning = "0_0_0_0_0_0"
-
 // fewestLists is the number of lists in the oldest cursors that still work.
 const fewestLists = 4
 
@@ -161,14 +166,19 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	}
 	q.Limit = in.Limit
 	q.WithVolumes = true
+	q.ByChange = in.Orders
 
 	prefix := a.LedgerText() + ":activity-"
 	out := &activityOutput{Body: Activity{RecordsChanges: a.RecordsChanges}}
 	lists := []func(context.Context, status.Query, string) (activityPart, error){
 		a.activeOps, a.activeChanges, a.activeOutside, a.activeDecisions, a.activeStandingOrders, a.activeLateCalls,
 	}
+	if in.Orders {
+		lists = append(lists, a.activeOrders, a.activeRefusals)
+	}
 	parts := make([]activityPart, len(lists))
 
+	beginning := "0" + strings.Repeat("_0", len(lists)-1)
 	text, ours := strings.CutPrefix(cmp.Or(in.Cursor, prefix+beginning), prefix)
 	from := strings.Split(text, "_")
 	for len(from) >= fewestLists && len(from) < len(lists) { // from a version without the last lists
@@ -182,13 +192,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return nil, a.Fault(ctx, "follow a guest's renames", in.unfollowed)
 	}
 
-	filtersByAttempt := len(q.States) > 0 || q.OpID != "" || q.EverFailed
-	filtersByWrit := q.Class != "" || q.Identity != "" || q.ID != ""
-	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
-	noDecisions := onlyOps || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0
-	noChanges := onlyOps || q.Signer != ""
-	excluded := []bool{in.Kind == "change", noChanges, noChanges, noDecisions, noDecisions, noChanges} // in the order of lists
-
+	excluded, noChanges := in.excludedLists(q)
 	for i, list := range lists {
 		if from[i] == "" || excluded[i] {
 			continue
@@ -196,6 +200,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		var err error
 		parts[i], err = list(ctx, q, from[i])
 		q.PageEnds = parts[0].rest // see merge
+		out.Body.Incomplete = append(out.Body.Incomplete, parts[i].gaps...)
 		if errors.Is(err, errActivityCursor) || errors.As(err, new(*status.ForeignCursorError)) {
 			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
 		}
@@ -213,12 +218,30 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	}
 	a.nameDestroyed(ctx, out.Body.Items)
 
-	lacksStatus := slices.ContainsFunc(out.Body.Items, func(item ActivityItem) bool { return item.Op != nil && item.Op.Status == nil })
-	out.Body.Incomplete = a.gapsOf(lag, &in.Filter, lacksStatus)
+	lacksStatus := slices.ContainsFunc(out.Body.Items, func(item ActivityItem) bool {
+		row := cmp.Or(item.Op, item.Order)
+		return row != nil && row.Status == nil
+	})
+	out.Body.Incomplete = append(a.gapsOf(lag, &in.Filter, lacksStatus), out.Body.Incomplete...)
 	if !noChanges {
 		out.Body.Incomplete = append(out.Body.Incomplete, a.changesElsewhere(q.From)...)
 	}
 	return out, nil
+}
+
+// excludedLists says for each list whether the filters rule all its items out.
+func (in *activityInput) excludedLists(q status.Query) (excluded []bool, noChanges bool) {
+	filtersByAttempt := len(q.States) > 0 || q.OpID != "" || q.EverFailed
+	onlyOps := in.Kind == "operation" || filtersByAttempt || q.Identity != "" || q.ID != ""
+	noOps := in.Kind == "change"
+
+	noDecisions := onlyOps || q.Class != "" || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0
+	noChanges = onlyOps || q.Class != "" || q.Signer != ""
+	wantsDestroys := in.Orders && q.Class == op.GuestDestroy && !onlyOps && q.Signer == ""
+
+	noOrders := noOps || filtersByAttempt
+	noRefusals := noOrders || q.Identity != "" || q.Signer != "" || (len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, status.Refused))
+	return []bool{noOps, noChanges, noChanges && !wantsDestroys, noDecisions, noDecisions, noChanges, noOrders, noRefusals}, noChanges
 }
 
 // changesElsewhere says whose changes a list lacks. Each instance only has those that passed its own gateway.
@@ -286,9 +309,13 @@ func (a *api) activeOps(ctx context.Context, q status.Query, cursor string) (p a
 	q.ByEffect = true
 	page, err := a.Status.List(ctx, q)
 	p.lag = &page.Lag
-	for i, item := range a.itemsOf(ctx, page.Ops) {
-		o := &page.Ops[i]
-		p.items = append(p.items, datedItem{ActivityItem{Op: &item}, cmp.Or(o.Retried, o.Began), o.Cursor.String()})
+
+	items := a.itemsOf(ctx, page.Ops)
+	if q.ByChange {
+		a.addChangesAndRemovals(ctx, items, page.Ops)
+	}
+	for i, o := range page.Ops {
+		p.items = append(p.items, datedItem{ActivityItem{Op: &items[i]}, cmp.Or(items[i].Changed, o.Retried, o.Began), o.Cursor.String()})
 	}
 	if page.Next != nil {
 		p.next, p.rest = page.Next.String(), page.Next.Began()
@@ -357,7 +384,8 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 		isFollowed := slices.ContainsFunc(q.Lives, during)
 		named := q.Name == "" || strings.EqualFold(r.Name, q.Name) || isFollowed
 		of := outsideQuery(q, isFollowed)
-		if named && r.Matches(&of) {
+		isOfClass := q.Class == "" || (r.Target.Guest != nil && !r.Replaced) // no other class gets here than guest-destroy
+		if named && isOfClass && r.Matches(&of) {
 			p.items = append(p.items, datedItem{ActivityItem{Outside: new(destroyedOf(r.Destroyed))}, r.At, fmt.Sprint(r.Revision + 1)})
 		}
 	}
@@ -384,7 +412,9 @@ func outsideQuery(q status.Query, isFollowed bool) change.Query {
 
 // changeQuery returns the filters that apply to changes. An outcome that only ops can have matches no change.
 func changeQuery(q status.Query) change.Query {
-	of := change.Query{VMID: q.VMID, Node: q.Node, Person: q.Person, Search: q.Search, From: q.From, Until: q.Until, Limit: q.Limit}
+	of := change.Query{
+		VMID: q.VMID, Type: q.Type, Node: q.Node, Person: q.Person, Search: q.Search, From: q.From, Until: q.Until, Limit: q.Limit,
+	}
 	for _, o := range q.Outcomes {
 		of.Outcomes = append(of.Outcomes, change.Outcome(o))
 	}

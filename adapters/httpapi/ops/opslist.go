@@ -45,7 +45,7 @@ type Filter struct {
 	route.Query
 
 	State    []string `query:"state" nullable:"false" maxItems:"32" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt,running,ended,waiting,stranded,kept,declined,replaced,expired,refused,vanished,canceled" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged. The other values are those of status.phase and status.outcome."`
-	Outcome  []string `query:"outcome" nullable:"false" maxItems:"9" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused,bypassed" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway. bypassed selects what was destroyed outside writ, and late calls."`
+	Outcome  []string `query:"outcome" nullable:"false" maxItems:"10" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused,bypassed,waiting" doc:"Only operations with one of these outcomes, separated by commas. started, refused and waiting only apply to the other items of GET /v1/activity. bypassed selects what was destroyed outside writ, and late calls."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time. GET /v1/activity also lists those on their disks and backups."`
 	Guest    string   `query:"guest" maxLength:"254" doc:"Only operations on guests that have had this whole name or VMID. GET /v1/activity also lists those on their disks and backups."`
@@ -54,7 +54,7 @@ type Filter struct {
 	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
 	Signer   string   `query:"signer" maxLength:"255" doc:"Only operations that this person signed. Use the name in the policy."`
 	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program requested, called for, submitted, approved, withdrew or settled."`
-	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. A number only matches as a whole. The first 8 or more digits of a nonce or attempt id also match. So do the operations on a guest that has had this whole name."`
+	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. A number only matches as a whole, and VM 101 or CT 101 only that guest. The first 8 or more digits of a nonce, attempt id or standing order also match. So do the operations on a guest that has had this whole name."`
 	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
 	From     string   `query:"from" maxLength:"64" doc:"Only operations that began at or after this time. It may also be a day such as 2026-11-23, or an age such as 7d."`
 	Until    string   `query:"until" maxLength:"64" doc:"Only operations that began before this time."`
@@ -98,7 +98,7 @@ type OpItem struct {
 	Began       time.Time `json:"began" doc:"The time in the first event. If that event is unreadable, the time when it was stored."`
 	Retried     time.Time `json:"retried,omitzero" doc:"When a later attempt began that has ended with an effect, or may have."`
 	Since       time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
-	Outcome     string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
+	Outcome     string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn,waiting,refused" doc:"State and effect in one word. Only an order without an operation is waiting or refused. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
 	Class       string    `json:"class,omitempty"`
 	Title       string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Target      Target    `json:"target"`
@@ -125,6 +125,10 @@ type OpItem struct {
 	Values        []string `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
 
 	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`
+
+	// Only GET /v1/activity sets these, with the parameter orders.
+	Changed  time.Time       `json:"changed,omitzero" doc:"When the newest attempt began, or the operation was voided or settled, unless that is when it began."`
+	ForOrder *request.Status `json:"for_order,omitempty" doc:"The removal for which the recycle bin has run this operation of its own."`
 }
 
 type opListOutput struct{ Body OpList }
@@ -221,7 +225,9 @@ func (a *api) query(ctx context.Context, in *Filter) (status.Query, *route.Probl
 	if vmid, err := strconv.Atoi(q.Name); err == nil && vmid > 0 && (q.VMID == 0 || q.VMID == vmid) {
 		q.VMID, q.Name = vmid, ""
 	}
+	narrowToGuest(&q, in.Search)
 	in.guests, in.unfollowed = a.followRenames(ctx, &q)
+	a.followAttempt(ctx, &q)
 
 	var p *route.Problem
 	if q.ID, p = a.FilterID(ctx, in.ID); p == nil {

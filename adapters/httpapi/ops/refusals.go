@@ -20,6 +20,11 @@ type RefusalQuery struct {
 	From, Until time.Time // Until is excluded
 	Limit       int
 	Cursor      string // the Next that Config.Refusals has returned: 32 hex digits
+
+	// Selects is a further filter. A page with it may be short, and ends before the first row that is older than PageEnds.
+	Selects  func(*audit.RefusedWrit) bool
+	PageEnds time.Time
+	Count    bool // sets Total
 }
 
 // RefusalList is one page of refused writs.
@@ -28,6 +33,11 @@ type RefusalList struct {
 	Next     string              `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page."`
 
 	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer may lack, and why, in sentences. Omitted if it lacks nothing."`
+
+	Total int `json:"total,omitzero" doc:"How many rows the list has without filters. Only set on request."`
+
+	Cursors []string  `json:"-"` // each begins a page with its row
+	NextAt  time.Time `json:"-"` // the time of the next page's first row
 }
 
 type refusalsInput struct {
@@ -38,6 +48,7 @@ type refusalsInput struct {
 	Until  string `query:"until" maxLength:"64" doc:"Only refusals before this time."`
 	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of rows to return."`
 	Cursor string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page."`
+	Total  bool   `query:"total" doc:"Also return the number of all rows."`
 }
 
 type refusalsOutput struct{ Body RefusalList }
@@ -79,7 +90,7 @@ func (a *api) listRefusals(ctx context.Context, in *refusalsInput) (*refusalsOut
 
 func (a *api) refusalQuery(in *refusalsInput) (RefusalQuery, *route.Problem) {
 	from, until, p := a.ParsePeriod(in.From, in.Until)
-	q := RefusalQuery{VMID: in.VMID, From: from, Until: until, Limit: in.Limit}
+	q := RefusalQuery{VMID: in.VMID, From: from, Until: until, Limit: in.Limit, Count: in.Total}
 	if p == nil && !until.IsZero() && !from.Before(until) {
 		p = route.InvalidField("query.until", errors.New("must be later than from"))
 	}
@@ -110,7 +121,7 @@ func (a *api) refusalsOf(ctx context.Context, vmids []int) (found audit.RefusedW
 	for _, vmid := range vmids {
 		page, err := a.Refusals(ctx, RefusalQuery{VMID: vmid, Limit: audit.NewestRefusals + 1})
 		if err != nil {
-			found.Incomplete = "Refused writs may be missing: " + a.Fault(ctx, "list refusals", err).Detail + "."
+			found.Incomplete = a.refusalsMissing(ctx, err)
 			break
 		}
 
@@ -118,4 +129,8 @@ func (a *api) refusalsOf(ctx context.Context, vmids []int) (found audit.RefusedW
 		found.Incomplete = strings.Join(page.Incomplete, " ")
 	}
 	return found
+}
+
+func (a *api) refusalsMissing(ctx context.Context, err error) string {
+	return "Refused writs may be missing: " + a.Fault(ctx, "list refusals", err).Detail + "."
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/status"
 )
@@ -30,6 +31,42 @@ var shortenedID = regexp.MustCompile(`^([0-9a-fA-F]{8,})(?:…|\.\.\.)$`)
 // bareSearch removes what people copy along with an id or a VMID.
 func bareSearch(typed string) string {
 	return shortenedID.ReplaceAllString(audit.BareGuest(typed), "$1")
+}
+
+var searchedGuest = regexp.MustCompile(`(?i)^(?:(vm|qemu|virtual machine)|(ct|lxc|container)|vmid|guest)[ /\x{a0}]*([1-9]\d{0,8})$`)
+
+// narrowToGuest turns a search such as "VM 101" or "CT101" into a filter for that guest, with its disks and backups.
+func narrowToGuest(q *status.Query, typed string) {
+	m := searchedGuest.FindStringSubmatch(strings.TrimSpace(typed))
+	if m == nil {
+		return
+	}
+
+	vmid, _ := strconv.Atoi(m[3])
+	if q.VMID != 0 && q.VMID != vmid {
+		return
+	}
+
+	q.VMID, q.WithVolumes, q.Search = vmid, true, ""
+	if m[1] != "" {
+		q.Type = op.QEMU
+	} else if m[2] != "" {
+		q.Type = op.LXC
+	}
+}
+
+// followAttempt lets a search for the id of an earlier attempt find its op.
+func (a *api) followAttempt(ctx context.Context, q *status.Query) {
+	id := strings.ToLower(q.Search)
+	if len(id) != op.OpIDDigits || strings.Trim(id, "0123456789abcdef") != "" || q.Name != "" || q.Orders != nil {
+		return
+	}
+
+	nonces, _ := a.Status.WithPrefix(ctx, id) // the list says if its view is incomplete
+	q.Orders = make(map[string]bool)
+	for _, n := range nonces {
+		q.Orders[strings.TrimSuffix(n.Short(), "…")] = true
+	}
 }
 
 // mayBeGuestName reports whether a text is one word, and no VMID.

@@ -17,6 +17,8 @@ type storiesInput struct {
 
 	Guest string `query:"guest" required:"true" minLength:"1" maxLength:"254" doc:"A whole name or a VMID." example:"105"`
 	Limit int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of guests, and of entries for each. The newest are returned."`
+
+	Refusals bool `query:"refusals" doc:"Also return the refused writs that named one of the VMIDs."`
 }
 
 // Stories are the stories of the guests that had a name or VMID.
@@ -24,6 +26,8 @@ type Stories struct {
 	Count   int                `json:"count" doc:"How many different guests match. If guests are left out, this is an estimate."`
 	Guests  []audit.GuestStory `json:"guests" nullable:"false" doc:"By VMID, and then oldest first."`
 	Partial bool               `json:"partial" doc:"Older guests, entries or changes are left out. writ audit why --verify has all."`
+
+	RefusedWrits audit.RefusedWrits `json:"refused_writs,omitzero" doc:"The refused writs that named one of the VMIDs. They are no part of any story."`
 }
 
 type storiesOutput struct{ Body Stories }
@@ -41,8 +45,6 @@ type GuestEvidence struct {
 	Candidates []audit.Candidate `json:"candidates" nullable:"false" doc:"The orders of these guests, oldest first. Harmless ones only count if there are no others."`
 	Excerpt    string            `json:"excerpt" doc:"The newest guest's orders, and the events on which they depend, in the form of an export."`
 	Nameless   []string          `json:"nameless,omitempty" nullable:"false" doc:"If no guest matches: recent destroys outside writ for which no name is on record, in sentences."`
-
-	RefusedWrits audit.RefusedWrits `json:"refused_writs,omitzero" doc:"The refused writs that named one of the VMIDs. They are no part of any story."`
 }
 
 type evidenceOutput struct{ Body GuestEvidence }
@@ -63,11 +65,17 @@ func (a *api) registerStories() {
 }
 
 func (a *api) listStories(ctx context.Context, in *storiesInput) (*storiesOutput, error) {
-	told, err := a.stories(ctx, audit.GuestQuery{Guest: audit.BareGuest(in.Guest), Newest: max(in.Limit, recentGuests)})
+	in.Guest = audit.BareGuest(in.Guest)
+	told, err := a.stories(ctx, audit.GuestQuery{Guest: in.Guest, Newest: max(in.Limit, recentGuests)})
 	if err != nil {
 		return nil, a.Fault(ctx, "read the stories of guests", err)
 	}
-	return &storiesOutput{Body: told.newest(in.Limit, in.Limit)}, nil
+
+	out := told.newest(in.Limit, in.Limit)
+	if in.Refusals {
+		out.RefusedWrits = a.refusalsOf(ctx, audit.VMIDsOf(in.Guest, audit.NewestStories(told.all, recentGuests)))
+	}
+	return &storiesOutput{Body: out}, nil
 }
 
 func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOutput, error) {
@@ -91,10 +99,10 @@ func (a *api) guestEvidence(ctx context.Context, in *evidenceInput) (*evidenceOu
 		}
 	}
 
+	stories := told.newest(recentGuests, status.MaxLimit)
+	stories.RefusedWrits = a.refusalsOf(ctx, audit.VMIDsOf(in.Guest, recent))
 	return &evidenceOutput{Body: GuestEvidence{
-		Stories: told.newest(recentGuests, status.MaxLimit), Excerpt: excerpt.String(),
-		Candidates: audit.CandidatesIn(recent), Nameless: lost.NamelessDestroys(),
-		RefusedWrits: a.refusalsOf(ctx, audit.VMIDsOf(in.Guest, recent)),
+		Stories: stories, Excerpt: excerpt.String(), Candidates: audit.CandidatesIn(recent), Nameless: lost.NamelessDestroys(),
 	}}, nil
 }
 

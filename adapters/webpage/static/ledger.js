@@ -23,7 +23,7 @@ import { capital, fullStop, orderText, plain, statusWord } from './words.js';
  * @typedef {object} Ledger
  * @property {Answer & {ops?: Queued[]}} recovery
  * @property {Answer & {nonces?: Spent[]}} applied
- * @property {Answer & {refusals?: Refusal[]}} refused
+ * @property {Answer & {refusals?: Refusal[], total?: number}} refused
  * @property {Answer & {projections?: Projection[], ledger_position?: number}} views
  */
 
@@ -37,7 +37,8 @@ const coreViews = ['recoveryqueue', 'appliedkeys'];
  * @returns {Promise<Ledger>}
  */
 export async function readLedger(get) {
-  const paths = ['/v1/recovery', `/v1/applied?limit=${newestShown}`, `/v1/refusals?limit=${newestShown}`, '/v1/projections'];
+  const paths = ['/v1/recovery', `/v1/applied?limit=${newestShown}`, `/v1/refusals?total=true&limit=${newestShown}`,
+    '/v1/projections'];
   const [recovery, applied, refused, views] = await Promise.all(paths.map(path => get(path).catch(problem => ({ problem }))));
   return { recovery, applied, refused, views };
 }
@@ -78,8 +79,21 @@ export const refusalSection = ({ refused, views }) => section('Refused writs', r
   about: 'Newest first. A refused writ’s target is only its sender’s claim.',
   rows: refused.refusals?.map(refusalRow),
   rest: refused.next && 'writ refusals',
+  total: refused.total,
   isBuilding: views.projections?.some(p => p.name === 'refusals' && p.state === 'building'),
 });
+
+/**
+ * claimsSection lists the refused writs that named a guest's number.
+ * @param {{newest?: Refusal[], more?: boolean, incomplete?: string}} refused
+ * @param {number} vmid
+ */
+export const claimsSection = ({ newest = [], more, incomplete }, vmid) => newest.length > 0 &&
+  section('Refused writs', { incomplete: incomplete ? [incomplete] : [] }, {
+    about: 'Newest first. Their senders only claimed this number, so they may have meant another guest.',
+    rows: newest.map(refusalRow),
+    rest: more && `writ refusals --vmid ${vmid}`,
+  });
 
 /**
  * projectionSection lists the core views first, and folds the others away while they are current.

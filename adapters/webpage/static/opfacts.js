@@ -27,18 +27,20 @@ export function targetFact(order) {
  * @param {Order & {status?: Order, events: {at: string}[]}} op as the API returns it
  * @param {import('./account.js').Account} account
  * @param {Order} [request]
+ * @param {import('./cause.js').Cause} [cause]
  */
-export function opFacts(op, { requester, submitter, settlers }, request) {
+export function opFacts(op, { requester, submitter, settlers }, request, cause) {
   const order = { ...op, ...op.status }; // the status has the name that people signed for
-  const reason = op.reason ?? request?.reason;
-  const date = order.ordered_at ?? op.events[0]?.at;
+  const reason = op.reason ?? request?.reason ?? cause?.reason;
+  const [date] = [order.ordered_at, op.events[0]?.at].filter(at => at !== undefined).sort((a, b) => Date.parse(a) - Date.parse(b));
 
   return element('section', { key: 'facts', class: 'ordered', 'aria-label': 'What was ordered' }, factList([
     ['Class', order.class ? element('code', {}, order.class) : missing],
     ['Target', targetFact(order) || missing],
-    ['Requester', requester.replace(/,$/, '') || missing, submitter && ', as the signed file says'],
+    ['Requester', cause?.who || requester.replace(/,$/, '') || missing, submitter && ', as the signed file says'],
     ['Submitted by', submitter],
     ['Reason', reason ? element('q', {}, reason) : missing],
+    ['Removal', cause && element('a', { href: cause.href }, 'Read the request')],
     ['Date', date ? instantText(date) : missing],
     ['Settled by', settlers && `${settlers}, because writ couldn’t prove the outcome`],
   ]));

@@ -1,26 +1,29 @@
-// Everything that ran, was blocked or withdrawn, with search, filters and a chart of the last 30 days, and the changes
-// that passed the gateway, and people's decisions. The address holds the filters: #/ops/SEARCH/OUTCOME/PERSON/TIME/KIND.
+// Every order and every refusal, the changes that passed the gateway, and people's decisions, with search, filters and a chart of the
+// last 30 days. The address holds the filters: #/ops/SEARCH/OUTCOME/PERSON/TIME/KIND.
 
 import { accountOf } from '../account.js';
+import { causeOf } from '../cause.js';
 import { answerText, callText, callerText, changeText, originText, outcomeOfChange, settingsText } from '../changes.js';
 import { element, icon, renew } from '../element.js';
 import { moreButton, outsideText } from '../rows.js';
 import { byDay, dayText, time } from '../time.js';
-import { capital, countText, fullStop, listText, named, plain, targetText } from '../words.js';
+import { capital, countText, fullStop, listText, named, orderText, plain, targetText } from '../words.js';
 
 const day = 86_400_000;
-const spans = { week: 'Last 7 days', month: 'Last 30 days', year: 'Last 365 days', all: 'Any time' };
-const daysOf = { week: 7, month: 30, year: 365 };
+const spans = { today: 'Today', week: 'Last 7 days', month: 'Last 30 days', year: 'Last 365 days', all: 'Any time' };
+const daysOf = { today: 1, week: 7, month: 30, year: 365 };
 
-// Each filter stands for some outcomes of the service. An address may also name a single outcome, or the class below.
+// Each filter stands for some outcomes of the service. An address may also name a single outcome, or one of the classes below.
+const destroyed = 'guest-destroy';
 const filterNames = {
-  '': 'All', done: 'Done', 'running,started': 'Started', 'failed,unknown,bypassed': 'Trouble',
+  '': 'All', done: 'Done', [destroyed]: 'Destroyed', 'running,started': 'Started', 'failed,unknown,bypassed': 'Trouble',
   'blocked,refused,withdrawn': 'Not done',
 };
 const recycled = 'guest-set-aside';
+const byClass = { [recycled]: { class: recycled }, [destroyed]: { class: destroyed, outcome: 'done' } };
 
-// Changes have these outcomes, too. Only operations are counted.
-const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done', 'bypassed'];
+// Only operations are counted. Changes have the first outcomes too, and other orders and refused writs the second ones.
+const shared = ['running', 'unknown', 'failed', 'started', 'done', 'bypassed'], ofOrders = ['', 'refused', 'withdrawn'];
 
 const kinds = { '': 'Everything', operation: 'Operations', change: 'Other changes' };
 
@@ -44,10 +47,10 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const plain = !wanted && !person && span === 'month', lately = ask('/v1/ops/counts', { from: midnight(30) });
     const [list, matching, all, bin, outside, stories] = await Promise.all([
       read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin'),
-      !recorded && ask('/v1/activity', { ...filters(), outcome: 'bypassed', limit: 1 }),
+      ask('/v1/activity', { ...filters(), outcome: 'bypassed', limit: 1 }),
       wanted && get(`/v1/stories?limit=${mostGuests}&guest=${encodeURIComponent(wanted)}`).catch(() => undefined), // the list works without
     ]);
-    bypassed = outside && outside.items.length > 0;
+    bypassed = outside.items.length > 0;
     [items, counts, chartOf, inBin, namesakes] = [list, matching, all, bin?.guests.length ?? 0, stories];
     draw();
     return lags || items.some(i => (i.op ?? i.change)?.outcome === 'running');
@@ -62,7 +65,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
         ...filters(),
         kind,
         decisions: true,
-        [outcome === recycled ? 'class' : 'outcome']: outcome,
+        orders: true,
+        ...byClass[outcome] ?? { outcome },
         limit: Math.min(wants - found.length, most),
         cursor: next,
       });
@@ -70,7 +74,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       next = page.next;
       gaps = page.incomplete ?? [];
       lags = page.caught_up === false; // other gaps can last, such as the changes at another instance's gateway
-      recorded ||= page.records_changes || page.items.some(i => !i.op && !i.decision);
+      recorded ||= page.records_changes || page.items.some(i => i.change || i.gap || i.destroyed_outside);
     } while (next && found.length < wants);
     more = Boolean(next);
     return found;
@@ -83,12 +87,12 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       element('label', {}, label, element('select', { name, onchange: event => context.go(go({ [name]: event.target.value })) },
         Object.entries(options).map(([value, text]) => element('option', { value, selected: value === chosen[name] }, text))));
     const sum = (groups, is = () => true) => groups.filter(is).reduce((n, g) => n + g.ops, 0);
-    const period = span === 'all' ? 'in all' : `in ${daysOf[span] ?? 30} days`;
+    const period = { all: 'in all', today: 'today' }[span] ?? `in ${daysOf[span] ?? 30} days`;
     const blocked = sum(counts.groups, g => g.outcome === 'blocked');
-    const has = name => g => !name || name.split(',').includes(g.outcome) || g.class === name;
+    const has = name => g => !name || name.split(',').includes(g.outcome) || (g.class === name && (name !== destroyed || g.outcome === 'done'));
     // A filter only has a number if all its rows are operations. All also lists decisions.
-    const hasOthers = o => o === '' || (recorded && shared.includes(o)) || (bypassed && o === 'bypassed');
-    const counted = name => kind === 'operation' || !name.split(',').some(hasOthers);
+    const hasOthers = o => (recorded && shared.includes(o)) || (bypassed && [destroyed, 'bypassed'].includes(o));
+    const counted = name => !name.split(',').some(o => ofOrders.includes(o) || (kind !== 'operation' && hasOthers(o)));
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const blockedText = blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : '';
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
@@ -96,7 +100,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const present = [...new Set([...Object.keys(filterNames), outcome])];
     const people = [...new Set([
       ...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user),
-      ...items.flatMap(i => i.decision?.by ?? []), person,
+      ...items.flatMap(i => i.decision?.by ?? [i.order?.requested_by, i.order?.asked_by, i.refused_writ?.caller]), person,
     ])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
@@ -146,8 +150,9 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
           element('p', { key: 'total', class: 'under' },
             'The report for auditors has another total: it only counts the operations that needed approval and were attempted.'),
         ]));
-    function find(text) {
-      context.go(/^[0-9a-f]{32,128}$/.test(text) ? `#/op/${text}` : go({ wanted: text }));
+    async function find(text) {
+      const status = /^[0-9a-f]{32,128}$/.test(text) && await get(`/v1/orders/${text}`).catch(() => undefined);
+      context.go(status?.role ? `#/op/${text}` : go({ wanted: text })); // a call or a refused writ has no page
     }
   }
 }
@@ -210,8 +215,13 @@ function tableRow({ key, at, is: { word, sign, colour }, what, who }) {
     cell(undefined, what), cell(undefined, who), cell('right when', time(at, 'clock')));
 }
 
-const rowOf = ({ op, change, gap, decision, destroyed_outside: outside }) =>
-  op ? opRow(op) : change ? changeRow(change) : gap ? gapRow(gap) : decision ? decisionRow(decision) : outsideRow(outside);
+function rowOf(item) {
+  const [[member, value]] = Object.entries(item);
+  const rows = {
+    op: opRow, order: orderRow, refused_writ: refusalRow, change: changeRow, gap: gapRow, decision: decisionRow, destroyed_outside: outsideRow,
+  };
+  return rows[member](value);
+}
 
 const decisions = {
   approval: { word: 'Approved', sign: 'sign', colour: 'quiet' }, freeze: { word: 'Frozen', sign: 'shield', colour: 'look' },
@@ -226,20 +236,50 @@ const decisionRow = d => ({
 
 function opRow(o) {
   const account = accountOf(o), { headline, by, quote, why, requester, submitter, authority, settlers } = account;
-  const others = [submitter && `submitted by ${submitter}`, authority, settlers && `settled by ${settlers}`];
+  const cause = causeOf(o), who = cause?.who || requester, reason = o.reason ?? cause?.reason;
+  const others = [
+    who !== requester && requester && `through ${requester}`, submitter && `submitted by ${submitter}`, authority,
+    settlers && `settled by ${settlers}`, cause && element('a', { href: cause.href }, 'Read the request'),
+  ];
   return {
-    key: o.nonce ?? o.op_id, at: o.retried ?? o.began, is: account,
-    who: by || [requester, others.filter(Boolean).map(text => element('small', {}, text))],
+    key: o.nonce ?? o.op_id, at: o.changed ?? o.began, is: account,
+    who: by ? [by, element('small', {}, account.decision.slice(by.length + 1)), who && element('small', {}, `${who} had requested it`)]
+      : [who, others.filter(Boolean).map(text => element('small', {}, text))],
     what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(headline, o)),
-      element('small', {}, vmidOf(o.name, o.target.guest), why || quote || (!by && o.reason && `“${o.reason}”`)),
+      element('small', {}, vmidOf(o.name, o.target.guest), why || quote || (!by && reason && `“${reason}”`)),
       o.attempt > 1 && element('small', {}, `This was attempt ${o.attempt}. The earlier ${o.attempt === 2 ? 'one' : 'ones'} failed.`)],
   };
 }
+
+// orderRow shows an order without an operation. It only promises one that runs without people.
+function orderRow(o) {
+  const account = accountOf(o), { phase, will_run: willRun, role } = o.status ?? {};
+  const headline = phase === 'ended' || willRun ? account.headline : `${orderText(o)}: it hasn’t run`;
+  return {
+    ...opRow(o),
+    what: [element(role ? 'a' : 'b', { class: 'what', href: role && `#/request/${o.nonce}` }, named(headline, o)),
+      element('small', {}, vmidOf(o.name, o.target.guest), o.reason && `“${o.reason}”`), account.why && element('small', {}, account.why)],
+  };
+}
+
+const refusalRow = ({ position, at, caller, claimed = {}, detail, count }) => ({
+  key: `refusal ${position}`, at, is: { word: 'Refused', sign: 'shield', colour: 'quiet' }, who: caller,
+  what: [
+    element('b', { class: 'what' }, count ? `${countText(count, 'more writ was', 'more writs were')} refused` : 'A writ was refused'),
+    claimed.target && element('small', {}, `Its sender claimed: ${claimed.class} of ${claimed.target}`),
+    detail && element('small', {}, fullStop(detail)),
+  ],
+});
 
 /** @param {string} path of a call */
 function guestIn(path) {
   const [, type, vmid] = /^\/nodes\/[^/]+\/(qemu|lxc)\/(\d+)/.exec(path) ?? [];
   return vmid ? { type, vmid: Number(vmid) } : undefined;
+}
+
+function callersReason({ params }) {
+  const reason = params.find(p => p.name === 'Writ-Reason')?.value;
+  return reason && element('small', {}, `The caller says: “${reason}”`);
 }
 
 const changeRow = c => ({
@@ -250,7 +290,8 @@ const changeRow = c => ({
   what: c.count ? element('b', { class: 'what' }, changeText(c))
     : element('details', {},
       element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)),
-        element('small', {}, vmidOf(c.name, guestIn(c.path)), c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c))),
+        element('small', {}, vmidOf(c.name, guestIn(c.path)), c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c)),
+        callersReason(c)),
       element('code', { class: 'command' }, callText(c)), element('small', {}, answerText(c), c.task && ` ${c.task}`)),
 });
 

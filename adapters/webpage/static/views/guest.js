@@ -3,6 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
 import { freezeNote, readFreeze } from '../frozen.js';
+import { claimsSection } from '../ledger.js';
 import { isMoving, keeper, readBin, requester, stayNote } from '../stay.js';
 import { dayText, time, withReadersTimes } from '../time.js';
 import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
@@ -29,7 +30,7 @@ export async function show(place, [number, id], context) {
     const [now, stories, { requests: open }, { guests }, frozen] = await Promise.all([
       describe(get, vmid),
       // People must be able to keep the guest while the service rebuilds its stories.
-      get(`/v1/stories?guest=${vmid}&limit=200`).catch(() => ({ guests: [], partial: true })),
+      get(`/v1/stories?guest=${vmid}&limit=200&refusals=true`).catch(() => ({ guests: [], partial: true })),
       get('/v1/requests?state=open&limit=200'), readBin(context), readFreeze(context),
     ]);
     freeze = frozen;
@@ -63,6 +64,7 @@ export async function show(place, [number, id], context) {
         requests.map(r => note(r, me)),
         guest?.traffic?.length > 1 && traffic(guest),
         element('section', { key: 'history' }, element('h2', {}, 'History'),
+          story && !story.gone_at && element('p', { key: 'headline', class: 'under' }, plain(story.headline)),
           story ? element('ol', { class: 'story' }, story.entries.map(line).reverse())
             : !record.partial && element('p', {}, 'writ has done nothing with it.'),
           story?.doubts.map(text => element('p', { class: 'under' }, plain(text))),
@@ -71,6 +73,7 @@ export async function show(place, [number, id], context) {
               `This ${kindText(guest)} has no unique ID. If it was just replaced outside writ, this is the history of the one before.`),
           record.partial && element('p', { key: 'partial', class: 'under' },
             'This history may be incomplete. For all of it, run ', element('code', {}, `writ audit why ${vmid} --verify`))),
+        claimsSection(record.refused_writs ?? {}, vmid),
         others.length > 0 && element('section', { key: 'others' }, element('h2', {}, 'Other guests with this number'),
           others.map(s => element('p', {},
             element('a', { href: `#/guest/${vmid}/${s.orders[0] ?? s.entries[0].at}` }, s.name || `Guest ${vmid}`),

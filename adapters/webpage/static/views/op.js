@@ -4,6 +4,7 @@ import { accountOf } from '../account.js';
 import { needsPeople, nextStep, optionOf, whyInFlight } from '../advice.js';
 import { element, icon, renew } from '../element.js';
 import { storyByAttempt } from '../attempts.js';
+import { readCause } from '../cause.js';
 import { endingText, readSuccessor } from '../ending.js';
 import { eventList } from '../events.js';
 import { stateMachine } from '../machine.js';
@@ -26,7 +27,7 @@ export async function show(place, [nonce], context) {
     throw problem;
   });
   const left = request && backupOf(request.plan);
-  let before, verified = false, redraw, successor;
+  let before, verified = false, redraw, successor, cause;
   const repeat = repeatNote(context, () => redraw());
   const update = () => context.signal.aborted || redraw();
   const showLog = taskLog(() => get(`/v1/ops/${encodeURIComponent(nonce)}/log`), update);
@@ -41,6 +42,7 @@ export async function show(place, [nonce], context) {
     });
     const waiting = over.includes(op.state) && !op.corrupt ? undefined : (await get('/v1/recovery')).ops.find(o => o.nonce === nonce);
     successor ??= await readSuccessor(get, op.status);
+    cause ??= await readCause(get, op);
     redraw = () => draw(op, waiting);
     redraw();
     if (op.state === 'succeeded') verify();
@@ -74,7 +76,7 @@ export async function show(place, [nonce], context) {
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(headline, op)),
           lead && element('p', { class: 'lead' }, lead)),
-        opFacts(answer, account, request),
+        opFacts(answer, account, request, cause),
         waiting && (waiting.indeterminate || needsPeople(waiting)) && unknown(waiting, nonce),
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
         repeat(answer.status, started?.submitted_by),

@@ -65,6 +65,7 @@ func (w *world) judgeStories() {
 			w.breach("law 6, split story", "%s has several stories: %+v", g, own)
 		}
 	}
+	w.judgeActivity()
 }
 
 // judgeQuickStory compares the answer from the service's view and an excerpt with that of a whole audit.

@@ -45,8 +45,11 @@ func (l *Ledger) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	topic, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/"), "/")
 	needs := l.prepare[topic]
-	if r.URL.Query().Has("guest") {
+	if r.URL.Query().Has("guest") || r.URL.Query().Has("search") {
 		needs = slices.Concat(needs, l.prepare["stories"])
+	}
+	if r.URL.Query().Has("orders") || r.URL.Query().Has("refusals") {
+		needs = slices.Concat(needs, l.prepare["refusals"])
 	}
 	if topic == "policy" && r.URL.Query().Has("vmid") {
 		needs = l.prepare["requests"]

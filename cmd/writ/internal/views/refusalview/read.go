@@ -12,6 +12,9 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
+// maxExamined limits the work for one page, as in the list of ops.
+const maxExamined = 10_000
+
 // Reader returns a function that reads current pages from a view whose projection is View.
 func Reader(r *projections.Runner) func(context.Context, ops.RefusalQuery) (ops.RefusalList, error) {
 	return func(ctx context.Context, q ops.RefusalQuery) (page ops.RefusalList, err error) {
@@ -30,14 +33,23 @@ func readPage(ctx context.Context, view projections.ViewReader, q ops.RefusalQue
 	}
 
 	page := ops.RefusalList{Refusals: []audit.RefusedWrit{}}
+	examined := 0
 	err := scan(ctx, view, list, q, func(row audit.RefusedWrit) bool {
-		if len(page.Refusals) == q.Limit {
-			page.Next = sortKey(row.At, row.Position)
+		cursor := sortKey(row.At, row.Position)
+		if len(page.Refusals) == q.Limit || examined == maxExamined || row.At.Before(q.PageEnds) {
+			page.Next, page.NextAt = cursor, row.At
 			return false
 		}
-		page.Refusals = append(page.Refusals, row)
+
+		examined++
+		if q.Selects == nil || q.Selects(&row) {
+			page.Refusals, page.Cursors = append(page.Refusals, row), append(page.Cursors, cursor)
+		}
 		return true
 	})
+	if err == nil && q.Count {
+		page.Total, err = projections.Row[int](ctx, view, total)
+	}
 	if err != nil {
 		return page, err
 	}

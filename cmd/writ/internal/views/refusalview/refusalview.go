@@ -17,6 +17,7 @@ import (
 const (
 	allRows      = "all/"
 	countedRows  = "counted/"
+	total        = "total"   // the number of all rows
 	longestCount = "longest" // the longest time that one count covers, in nanoseconds
 )
 
@@ -35,7 +36,7 @@ type View struct{}
 func (View) Name() string { return "refusals" }
 
 // Format implements projections.Projection.
-func (View) Format() int { return 1 }
+func (View) Format() int { return 2 }
 
 // Filter implements projections.Projection.
 func (View) Filter() eventstore.Filter {
@@ -48,6 +49,12 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	if !found {
 		return nil
 	}
+
+	rows, err := projections.Row[int](ctx, view, total)
+	if err != nil {
+		return err
+	}
+	view.SetValue(total, rows+1)
 
 	key := sortKey(row.At, row.Position)
 	view.SetValue(allRows+key, row)

@@ -84,7 +84,7 @@ type View struct{}
 func (View) Name() string { return "stories" }
 
 // Format implements [projections.Projection].
-func (View) Format() int { return 9 }
+func (View) Format() int { return 10 }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter { return audit.GuestStreams() }
