@@ -40,6 +40,10 @@ func TestWaitForChange(t *testing.T) {
 		if again, took := ask(first); again != second || took != 0 {
 			t.Errorf("behind a change: %s after %s, want %s at once", again, took, second)
 		}
+		time.AfterFunc(time.Second, func() { write(t, s.store, "guest-105", "GuestDayMoved", []byte(`{}`)) })
+		if second, took = ask(second); took > 2*time.Second {
+			t.Errorf("after a change of a waiting guest, the answer took %s, want it soon after 1s", took)
+		}
 		// Events about neither ops nor requests don't end the wait.
 		time.AfterFunc(time.Second, func() { write(t, s.store, "gate-i-1", op.TypeRefused, []byte(`{}`)) })
 		if again, took := ask(second); again != second || took != 25*time.Second {

@@ -169,6 +169,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	}
 
 	var otherUser string // set if a different person is signed in with this browser
+	var isOwn bool       // the link's person is
 	if existing := a.cookieOf(r); existing != "" {
 		switch c, p := a.signedIn(r, existing); {
 		case p != nil: // no valid session
@@ -176,6 +177,8 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 			return a.newCookie(r, existing, c.Until), c, nil
 		case c.Name != t.Name:
 			otherUser = c.Name
+		default:
+			isOwn = true
 		}
 	}
 
@@ -194,6 +197,9 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 		until, err = a.cfg.SignIns.SignIn(ctx, t.Name, link, op.DigestOf([]byte(sessionSecret)))
 	}
 	switch {
+	case errors.Is(err, signin.ErrUsed) && isOwn:
+		return "", Caller{}, NewProblem(http.StatusGone, LinkUsed,
+			"you don't need this link, which was used before. If you have never used it, tell the people who run writ")
 	case errors.Is(err, signin.ErrUsed):
 		return refused(http.StatusGone, LinkUsed,
 			"the link works once and was used already. If that was not you, end that session at once: writ token revoke "+t.Name)

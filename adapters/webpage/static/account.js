@@ -1,7 +1,7 @@
 // Puts an order's status into words: its outcome, and who has ended it, when and why. Every view takes those words from here, so that
 // all agree with one another and with the terminal.
 
-import { isAnotherGuest, obstaclesIn } from './phrases.js';
+import { isAnotherGuest, isUnprotected, obstaclesIn } from './phrases.js';
 import { mayHaveRunText } from './restored.js';
 import {
   askerText, capital, classOf, doneText, fullStop, guestObstacles, listText, namesIn, objectText, orderText, quotedReason, sentence,
@@ -196,7 +196,7 @@ function failureText({ kind, why = '', differed } = {}, { name }) {
   }
   if (differed) return 'It had changed since people approved it. Nothing was done.';
 
-  const known = obstacles.map(o => guestObstacles.get(o.field)).find(Boolean);
+  const known = obstacles.map(o => !isUnprotected(o) && guestObstacles.get(o.field)).find(Boolean);
   return known ? `It ${known.replace(/^is /, 'was ').replace(/^has /, 'had ')}.` : fullStop(why, name);
 }
 

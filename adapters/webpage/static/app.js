@@ -23,9 +23,10 @@
 //            audited()      shows the result of a new audit in the foot
 
 import * as api from './api.js';
-import { element, renew } from './element.js';
+import { element, focusOn, renew } from './element.js';
 import { follow, oneAtATime, pause } from './live.js';
 import { rememberPlace, returnToPlace, typedAt } from './place.js';
+import { watchTaps } from './taps.js';
 import { keepTrue, time } from './time.js';
 import * as now from './views/now.js';
 import * as activity from './views/activity.js';
@@ -231,9 +232,8 @@ function arrive(first, scroll = 0, select = '') {
     again.focus({ preventScroll: true });
     return;
   }
-  const heading = /** @type {HTMLElement | null} */ (document.querySelector('main h1')) ?? byID('main');
-  heading.tabIndex = -1;
-  heading.focus({ preventScroll: true });
+  const task = document.querySelector('main .tell'); // what the reader must do next
+  focusOn(task ?? document.querySelector('main h1') ?? byID('main'), Boolean(task));
 }
 
 function frame(part) {
@@ -293,8 +293,6 @@ byID('skip').onclick = event => {
 history.scrollRestoration = 'manual';
 addEventListener('hashchange', route);
 addEventListener('pagehide', leavePlace);
-// Safari doesn't focus a button that is tapped, and renew finds the reader's action by the focus.
-addEventListener('click', event => /** @type {Element} */ (event.target).closest('button')?.focus({ preventScroll: true }),
-  { capture: true });
+watchTaps();
 keepTrue();
 route();

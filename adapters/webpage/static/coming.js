@@ -28,12 +28,14 @@ const stages = { queued: 'on its way', waiting: 'waits for approval, or for its 
 
 /**
  * comingList names each of those guests, because Keep all also stops their destroys.
- * @param {Coming} [coming]
+ * @param {Coming | undefined} coming
+ * @param {{hurry?: {nonce: string}}[]} rows of the recycle bin, which show their own requests to destroy a guest now
  */
-export function comingList(coming) {
+export function comingList(coming, rows) {
+  const others = coming?.guests.filter(c => !rows.some(g => g.hurry?.nonce === c.nonce)) ?? [];
   const item = (/** @type {ComingGuest} */ { nonce, target, name, removed_by: by, stage }) => element('li', { key: nonce },
     element('a', { href: `#/guest/${target.guest.vmid}` }, targetText({ class: 'guest-destroy', target, name })), `, by ${by}: ${stages[stage]}`);
 
-  return Boolean(coming?.guests.length) && element('section', { key: 'others' }, element('h2', {}, 'Other destroys that can still run'),
-    element('ul', { class: 'plain' }, coming?.guests.map(item)));
+  return others.length > 0 && element('section', { key: 'others' }, element('h2', {}, 'Other destroys that can still run'),
+    element('ul', { class: 'plain' }, others.map(item)));
 }

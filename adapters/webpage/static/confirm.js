@@ -2,9 +2,6 @@
 
 import { element } from './element.js';
 
-// A confirmation can appear where the reader has just tapped. So it is disabled for as long as a double tap takes.
-export const doubleTap = 500; // ms
-
 /**
  * askFirst shows a question on top of the view, so that nothing below it moves.
  * @param {{question: string, more: any, field?: Element, yes?: string, isHarmless?: boolean}} about `more` is text and links
@@ -19,15 +16,12 @@ export function askFirst({ question, more, field, yes = 'Make the request', isHa
     dialog.close('yes');
   };
 
-  const confirm = element('button', { class: isHarmless ? 'first' : 'first harm', disabled: true }, yes);
-  setTimeout(() => confirm.removeAttribute('disabled'), doubleTap);
-
   dialog.append(element('form', { onsubmit: goOn },
     element('h2', {}, question),
     element('p', {}, more),
     field,
     element('div', { class: 'answers' },
-      confirm,
+      element('button', { class: isHarmless ? 'first' : 'first harm' }, yes),
       element('button', { type: 'button', autofocus: !isHarmless, onclick: goBack }, 'Back'))));
   document.body.append(dialog);
   dialog.showModal();

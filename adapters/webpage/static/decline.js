@@ -1,12 +1,11 @@
 // Saying no to requests. It needs no passkey, because nothing is lost by it.
 
-import { doubleTap } from './confirm.js';
 import { element } from './element.js';
 import { reasonField } from './reason.js';
 import { mayWithdraw } from './stay.js';
 import { noReason } from './words.js';
 
-/** @typedef {{isOpen?: boolean, isEarly?: boolean, reason?: string}} Draft */
+/** @typedef {{isOpen?: boolean, reason?: string}} Draft */
 
 // mayDecline reports whether the reader may end a request. `role` is the one that approves it, as the policy has it.
 export const mayDecline = (request, role, session) => mayWithdraw(request, session) ||
@@ -20,22 +19,12 @@ export const mayDecline = (request, role, session) => mayWithdraw(request, sessi
  * @param {Draft} [draft]
  */
 export function decliner(draw, decline, draft = {}) {
-  let arming;
-
   function ask(now, event) {
     const isTap = now && event.detail > 0; // a key's click has no count
-    Object.assign(draft, { isOpen: now, isEarly: isTap });
+    draft.isOpen = now;
     draw();
     // Not the field: a phone's keyboard would cover the button.
     /** @type {HTMLElement | null} */ (document.querySelector(isTap ? '.decline + button' : '.decline'))?.focus();
-
-    clearTimeout(arming);
-    if (isTap) arming = setTimeout(arm, doubleTap);
-  }
-
-  function arm() {
-    draft.isEarly = false;
-    draw();
   }
 
   async function submit(event) {
@@ -54,6 +43,6 @@ export function decliner(draw, decline, draft = {}) {
     : element('form', { key: 'declining', onsubmit: submit },
       reasonField(draft, { label: 'Reason (optional)', required: false, isSigned: false }),
       element('div', { class: 'answers' },
-        element('button', { class: 'first decline', disabled: Boolean(busy) || draft.isEarly }, busy ? 'Declining…' : `${label} for good`),
+        element('button', { class: 'first decline', disabled: Boolean(busy) }, busy ? 'Declining…' : `${label} for good`),
         element('button', { type: 'button', disabled: Boolean(busy), onclick: () => ask(false) }, 'Back')));
 }

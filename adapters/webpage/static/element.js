@@ -3,6 +3,7 @@
 // as those that reverse the direction of text, are shown by their numbers.
 
 import { visible } from './order/text.js';
+import { pressed } from './taps.js';
 
 /** @typedef {Node | string | number | false | null | undefined | unknown[]} Content a child of an element, or a list of children */
 
@@ -50,30 +51,44 @@ export function renew(place, ...children) {
   const focused = document.activeElement === document.body ? busyButton : document.activeElement;
   const hadFocus = place.contains(focused);
   const before = new Map(messagesIn(place).map(message => [message, message.textContent]));
+  const anchor = pressed.button?.closest('.rows .keep'), top = anchor?.getBoundingClientRect().top;
   renewChildren(place, nodes(children));
-  reveal(messagesIn(place).find(message => message.textContent !== before.get(message)));
+  if (anchor?.isConnected) scrollBy(0, anchor.getBoundingClientRect().top - top); // it stays under the finger
+
+  const bar = /** @type {HTMLElement | null} */ (document.querySelector(bars));
+  document.documentElement.style.setProperty('--bar', `${bar?.offsetHeight ?? 0}px`);
+
+  const newest = messagesIn(place).find(message => message.textContent !== before.get(message));
+  if (pressed.button && newest?.closest('main') && !focused?.matches('input, select')) {
+    focusOn(newest, true);
+    return;
+  }
+  reveal(newest);
   if (!hadFocus || !(focused instanceof HTMLElement)) return;
 
-  busyButton = focused.isConnected && focused.matches(':disabled') ? focused : null;
-  if (!focused.isConnected) focusResult(place, focused.matches('button'));
+  // Without the focus, people who use the keyboard would have to begin at the top of the page again.
+  const isGone = !focused.isConnected || focused.matches('[hidden], [role=status]:empty');
+  busyButton = !isGone && focused.matches(':disabled') ? focused : null;
+  if (isGone) focusOn(place.querySelector('p[role=status]:not([hidden], :empty)') ?? place.querySelector('h1'), Boolean(pressed.button));
   else if (focused !== document.activeElement) focused.focus({ preventScroll: true }); // it was moved, or is enabled again
 }
 
 /** @type {Element | null} The button that lost the focus because it is disabled during its action. */
 let busyButton = null;
 
+const bars = '.tray, .beside .decide'; // they stay at the bottom of the screen
+
 /**
- * focusResult moves the focus from a control that is gone to the message about its action, or else to the headline. Otherwise
- * people who use the keyboard would have to begin at the top of the page again.
- * @param {Element} place
- * @param {boolean} hasActed whether the control was a button, whose result the reader is waiting for
+ * focusOn moves the focus to a message or a headline.
+ * @param {Element | null} target
+ * @param {boolean} isAwaited whether the page may scroll to it
  */
-function focusResult(place, hasActed) {
-  const result = place.querySelector('p[role=status]:not([hidden], :empty)') ?? place.querySelector('h1');
-  if (!(result instanceof HTMLElement)) return;
-  result.tabIndex = -1;
-  result.focus({ preventScroll: true });
-  if (hasActed) reveal(result);
+export function focusOn(target, isAwaited) {
+  if (!(target instanceof HTMLElement)) return;
+  busyButton = null;
+  target.tabIndex = -1;
+  target.focus({ preventScroll: true });
+  if (isAwaited) reveal(target);
 }
 
 /**
@@ -90,10 +105,13 @@ const messagesIn = place => [place, ...place.querySelectorAll('[role=status], p[
 export function reveal(target) {
   if (!target?.isConnected) return;
 
-  const { left, top, bottom } = target.getBoundingClientRect();
+  const box = target.closest('.messages'); // it scrolls, and may have earlier messages
+  box?.scrollBy(0, target.getBoundingClientRect().top - box.getBoundingClientRect().top);
+
+  const { left, top, bottom } = (box ?? target).getBoundingClientRect();
   const shows = (/** @type {number} */ y) => target.contains(document.elementFromPoint(left + 2, y));
-  const isInBar = target.closest('.tray, .beside .decide') && top >= 0 && top < innerHeight;
-  if (!isInBar && !(shows(top + 2) && shows(bottom - 2))) target.scrollIntoView({ block: 'nearest' });
+  const isInBar = target.closest(bars) && top >= 0 && bottom <= innerHeight;
+  if (!isInBar && !(shows(top + 2) && shows(bottom - 2))) (box ?? target).scrollIntoView({ block: 'nearest' });
 }
 
 function renewChildren(place, wanted) {

@@ -98,7 +98,11 @@ export const pruneWarnings = ({ remains }) => remains.filter(i => i.kind === 'ac
 export const addressWarnings = ({ remains }) => remains.filter(i => i.kind === 'sdn-address')
   .map(i => ({ title: 'Another guest may lose its IP address', more: `${i.note}.` }));
 
-export function backupFact(plan) {
+// backupFact says whether a guest has a backup. The page doesn't poll the host, so an old answer names its time.
+export const backupFact = plan =>
+  [backupState(plan), Date.now() - Date.parse(plan.read_at) > 60_000 && [' (checked ', time(plan.read_at), ')']];
+
+function backupState(plan) {
   const backup = backupOf(plan);
   if (backup === 'none') return stateText('look', 'None');
   if (backup === 'unknown') return stateText('look', 'Unknown', `: ${whyBackupUnknown(plan)}`);

@@ -59,7 +59,7 @@ export function fieldsOf(typed) {
    * @param {{hint?: string} & Record<string, unknown>} [about] the rest are attributes
    */
   const text = (name, label, { hint, ...attributes } = {}) =>
-    field(name, label, element('input', { name, value: typed[name], autocomplete: 'off', ...attributes }), hint);
+    field(name, label, element('input', { name, value: typed[name], autocomplete: 'off', autocapitalize: 'off', ...attributes }), hint);
 
   /**
    * @param {string} name

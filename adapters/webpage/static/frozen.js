@@ -50,6 +50,8 @@ export function effectOn(requests) {
 export function freezer({ session, signal, look }, draw) {
   const draft = { reason: '' };
   let busy = false, said = '';
+  /** @type {unknown} */
+  let known; // the freeze that was in force at the last draw
 
   /** @param {string} text */
   function say(text) {
@@ -73,7 +75,7 @@ export function freezer({ session, signal, look }, draw) {
     const problem = await insisting(say)('/v1/freeze', { reason: draft.reason.trim() }).then(() => undefined, error => error);
     busy = false;
     if (!problem) draft.reason = '';
-    say(problem ? `The freeze isn’t confirmed. ${textOf(problem)} Freezing twice is safe.` : 'writ is frozen.');
+    say(problem ? `Freeze again, which is safe. The freeze isn’t confirmed. ${textOf(problem)}` : 'writ is frozen.');
 
     await look().catch(() => {}); // the view follows the record, and tries again
   }
@@ -88,11 +90,12 @@ export function freezer({ session, signal, look }, draw) {
         icon('shield'), label),
 
     /**
-     * said shows the result. A view that shows the freeze itself needs no other.
-     * @param {boolean} isFrozen
+     * said shows the result. The record overrules it as soon as a freeze begins or ends.
+     * @param {unknown} inForce differs for each freeze, and is false without one
      */
-    said(isFrozen) {
-      if (isFrozen && !busy && !draft.reason) said = '';
+    said(inForce) {
+      if (!busy && said && inForce !== known) said = inForce ? 'writ is frozen.' : '';
+      if (!busy) known = inForce;
       return element('p', { role: 'status', key: 'freezing', hidden: !said }, said);
     },
   };

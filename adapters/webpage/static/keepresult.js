@@ -5,7 +5,7 @@ import { callEach } from './keepmany.js';
 import { pause } from './live.js';
 import { toldOnce } from './once.js';
 import { withoutDialError } from './phrases.js';
-import { fullStop, guestState, guestWhy, listText, noReason, targetText } from './words.js';
+import { fullStop, guestState, guestWhy, noReason, shortList, targetText } from './words.js';
 
 /**
  * @typedef {{state: string, at?: string, why?: string, protected_until?: string}} Wait
@@ -61,6 +61,7 @@ function resultText(result) {
   if (!kept) return { text: failure };
 
   const { wait, stopped_orders: stopped = 0 } = kept;
+  if (!wait && kept.stopped_tool) return { text: `${nameOf(guest)} was kept.`, plain: true };
   if (!wait) return { text: `${fateOfRow}${nameOf(guest)} no longer waited, so it isn’t protected. Its open orders are declined.` };
 
   const count = stopped > 1 ? ` The keep has stopped ${stopped} orders.` : '';
@@ -74,7 +75,7 @@ function resultText(result) {
  * isSpared reports whether the guest's removal was declined before it arrived.
  * @param {Result} result
  */
-const isSpared = ({ g, kept }) => Boolean(kept && g.isComing && !kept.wait);
+const isSpared = ({ g, kept }) => Boolean(kept && g.isComing && !kept.wait && !kept.stopped_tool);
 
 /**
  * isSafe reports whether the keep of a waiting guest is on record.
@@ -96,7 +97,16 @@ export function isOutdated({ g, kept }, waiting) {
 }
 
 /** @param {Result[]} results */
-const namesOf = results => listText(results.map(result => nameOf(subjectOf(result))));
+const namesOf = results => shortList(results.map(result => nameOf(subjectOf(result))));
+
+/** @param {Result} result */
+const wasOnItsWay = result => isSpared(result) && result.g.stage !== 'waiting';
+
+/**
+ * stopAdvice comes first, because nothing but people stops a tool from removing those guests again.
+ * @param {Result[]} results
+ */
+const stopAdvice = results => results.some(wasOnItsWay) && 'Stop the tool, or freeze writ.';
 
 /**
  * remarksOn names the guests that weren't in the recycle bin, and those that the reader hadn't seen.
@@ -105,15 +115,14 @@ const namesOf = results => listText(results.map(result => nameOf(subjectOf(resul
  */
 function remarksOn(results) {
   const declined = results.filter(r => isSpared(r) && r.g.stage === 'waiting');
-  const spared = results.filter(r => isSpared(r) && r.g.stage !== 'waiting');
+  const spared = results.filter(wasOnItsWay);
   const later = results.filter(r => r.isLater && r.kept);
   const [guests, them] = spared.length === 1 ? ['1 guest', 'it'] : [`${spared.length} guests`, 'them'];
 
   return [
     declined.length > 0 && `The ${declined.length === 1 ? 'request' : 'requests'} to destroy ${namesOf(declined)} ` +
       `${declined.length === 1 ? 'was' : 'were'} declined.`,
-    spared.length > 0 && `${guests} hadn’t arrived in the recycle bin, and won’t: ${namesOf(spared)}. ` +
-      `The tool can remove ${them} again, so stop it, or freeze writ.`,
+    spared.length > 0 && `${guests} hadn’t arrived in the recycle bin, so the tool can remove ${them} again: ${namesOf(spared)}.`,
     later.length > 0 && `Keep all also covered ${namesOf(later)}, which the list didn’t show yet.`,
   ].filter(remark => remark !== false);
 }
@@ -123,7 +132,7 @@ function remarksOn(results) {
  * @param {Result[]} results
  */
 function textsOf(results) {
-  const ofGuests = toldOnce(results.filter(r => r.g).map(r => ({ order: subjectOf(r), text: resultText(r).text })));
+  const ofGuests = toldOnce(results.filter(r => r.g).map(r => ({ order: subjectOf(r), text: resultText(r).text })), 3);
   return [...ofGuests, ...results.filter(r => !r.g).map(r => r.failure)];
 }
 
@@ -140,7 +149,7 @@ export function progressText(all, done, total) {
   const count = total > 1 ? `: ${done} of ${total} are done` : '';
   const fates = safe.map(r => r.fateOfRow ?? '').join('');
   const removing = `writ is removing the marks of the recycle bin${count}.`;
-  return [`${fates}${who} safe.`, ...textsOf(others), ...remarksOn(all), removing].join(' ');
+  return [stopAdvice(all), ...textsOf(others), `${fates}${who} safe.`, ...remarksOn(all), removing].filter(Boolean).join(' ');
 }
 
 /**
@@ -150,10 +159,18 @@ export function progressText(all, done, total) {
 export function summaryText(all) {
   const results = all.filter(r => !isSpared(r));
   const plain = results.filter(r => resultText(r).plain), notable = results.filter(r => !resultText(r).plain);
+  notable.sort((a, b) => Number(Boolean(a.kept)) - Number(Boolean(b.kept))); // failures first
   const other = notable.some(r => r.g) ? 'other ' : '';
   const summary = plain.length > 1 ? [`${plain.length} ${other}guests were kept.`] : textsOf(plain);
-  return [...textsOf(notable), ...summary, ...remarksOn(all), toolsWarning(all.flatMap(r => r.kept ?? []))].filter(Boolean).join(' ');
+  return [stopAdvice(all), ...textsOf(notable), ...summary, ...remarksOn(all), toolsWarning(all.map(r => r.kept))].filter(Boolean).join(' ');
 }
+
+/**
+ * resultLines has a line for each guest, if the summary may lack names.
+ * @param {Result[]} all
+ */
+export const resultLines = all => all.length <= 3 || all.every(r => resultText(r).plain && !r.isLater) ? []
+  : all.map(r => isSpared(r) ? `The destroy of ${namesOf([r])} was declined.` : resultText(r).text);
 
 /**
  * toolsWarning says what tools can no longer do by themselves after some keeps, and how people end that. It may be empty.
@@ -165,9 +182,10 @@ export function toolsWarning(keeps) {
   const warnings = [...new Set(stopped.map(s => s.client))].map(tool => {
     const own = stopped.filter(s => s.client === tool);
     const orders = [...new Set(own.flatMap(s => s.standing_orders))];
-    const [guests, them] = own.length > 1 ? ['these guests', 'them'] : ['this guest', 'it'];
+    const vmids = [...new Set(own.map(s => s.vmid))];
+    const [guests, them] = vmids.length > 1 ? [`the ${vmids.length} kept guests`, 'them'] : ['the kept guest', 'it'];
     const remedy = orders.length > 0
-      ? `run writ standing renew ${orders.join(' ')} --kept ${own.map(s => s.vmid).join(',')}`
+      ? `run writ standing renew ${orders.join(' ')} --kept ${vmids.join(',')}`
       : `sign a standing order that lists ${them} under “kept”`;
     return `From now on, ${tool} needs approval to remove ${guests}, and also to stop or reboot ${them}. To lift that, ${remedy}.`;
   });

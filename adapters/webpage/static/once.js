@@ -22,15 +22,17 @@ function formOf(told) {
 /**
  * toldOnce returns the first of each group of texts that only differ in their guest, and adds the names of the others.
  * @param {Told[]} all
+ * @param {number} [mostNames] more others than this are only counted
  * @returns {string[]}
  */
-export function toldOnce(all) {
+export function toldOnce(all, mostNames = Infinity) {
   /** @type {Map<string, Told[]>} */
   const groups = new Map();
   for (const told of all) groups.set(formOf(told), [...groups.get(formOf(told)) ?? [], told]);
 
   return [...groups.values()].map(([first, ...others]) => {
     if (others.length === 0) return first.text;
+    if (others.length > mostNames) return `${first.text} The same goes for ${others.length} more.`;
     const count = others.length > 2 ? `${others.length} more: ` : '';
     return `${first.text} The same goes for ${count}${listText(others.map(nameOf))}.`;
   });

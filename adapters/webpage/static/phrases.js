@@ -22,6 +22,9 @@ export const isInUse = ({ field }) => ['users', 'clones'].includes(field) || fie
 // isStillRunning reports whether the obstacle is that the guest is running, and not that it has another status.
 export const isStillRunning = ({ field, text }) => field === 'status' && text.startsWith('the guest is running');
 
+// isUnprotected reports whether the obstacle is that a guest in the recycle bin has lost its protection, and not that it has one.
+export const isUnprotected = ({ field, text }) => field === 'protection' && text.startsWith('the guest is not protected');
+
 // differenceOf returns the member, the signed value and the host's value of an unexpected obstacle, if it names them.
 export function differenceOf({ field, text }) {
   const values = isUnexpected({ field }) && /^signed for (.*?), the host has (.*?)(?:;.*)?$/.exec(text);
@@ -43,7 +46,10 @@ export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
  * inPageWords replaces what a refusal says for programs and terminals.
  * @param {string} message
  */
-export const inPageWords = message => message
+export const inPageWords = message => withoutDialError(message)
+  .replace(/ on the web page, or see writ freeze --help$|: see writ bin ls$/, '')
+  .replace(/ \(sign in a role that grants it\)|allow\[\d+\]: /g, '')
+  .replace(/vmid \d+ is not in \[(.*?)\]/g, 'the policy allows that for the numbers $1')
   .replace(/^((document\.)?set_aside|freeze): /, '')
   .replace(/: to continue as \S+, sign out and open the link again$/, '')
   .replace(/^missing, class \S+ requires it.*/, 'it is required')
@@ -53,10 +59,12 @@ export const inPageWords = message => message
   .replace('add --shut-down', 'tick “Shut it down first”');
 
 /**
- * withoutDialError shortens Go's words for a connection that has failed.
+ * withoutDialError shortens the words for a read of the host that has failed.
  * @param {string} text
  */
-export const withoutDialError = text => text.replace(/(\w+ "https?:[^"]*": )?dial tcp:? ([^;]*?): [^;]*/g, 'no connection ($2)');
+export const withoutDialError = text => text
+  .replace(/GET \/\S+: (not sent: (connect to \S+: )?)?/g, '')
+  .replace(/(\w+ "https?:[^"]*": )?dial tcp:? ([^;]*?): [^;]*/g, 'no connection ($2)');
 
 /**
  * withoutDigests rewords an obstacle that only compares two digests.
@@ -64,6 +72,15 @@ export const withoutDialError = text => text.replace(/(\w+ "https?:[^"]*": )?dia
  */
 export const withoutDigests = text => text.replace(
   /^signed for .*[0-9a-f]{40}.*[0-9a-f]{40}"?( \(.*?\))?(;.*)?$/s, 'it is no longer what the request describes$1. Request it again');
+
+/**
+ * partsOfReason splits a reason that the gateway has written into its own words, its warning, and its caller's claim.
+ * @param {string} reason
+ */
+export function partsOfReason(reason) {
+  const [, own = reason, warning, claim] = /^(.*?)(?:CAREFUL: (.*?))?(?:The caller says: “(.*)”)?$/s.exec(reason) ?? [];
+  return { own: own.trim(), warning: warning?.trim(), claim };
+}
 
 // isCaller reports whether a recorded name is a caller's. The service's own names are in parentheses.
 export const isCaller = name => !name.startsWith('(') || !name.endsWith(')');

@@ -2,7 +2,7 @@
 
 import { backupFact, backupWarning, isAboutBackups, stateText } from './facts.js';
 import { decodeObstacle, isAnotherGuest, isRestored } from './phrases.js';
-import { relativeText, time } from './time.js';
+import { relativeText } from './time.js';
 
 /**
  * A Fresh is a plan that the page has read itself, at the time read_at. It is undefined until the host answers, and null if it doesn't.
@@ -34,9 +34,7 @@ export function presentBackup(request, fresh) {
   if (fresh === null) return stateText('look', 'Unknown', ': writ couldn’t check');
 
   const isMissing = request.class === 'restore-overwrite' && !fresh.remains.some(isRestored);
-  const fact = isMissing ? stateText('harm', 'Missing', ': the one to restore wasn’t found') : backupFact(fresh);
-  const isOld = Date.now() - Date.parse(fresh.read_at) > 60_000;
-  return [fact, isOld && [' (checked ', time(fresh.read_at), ')']];
+  return isMissing ? stateText('harm', 'Missing', ': the one to restore wasn’t found') : backupFact(fresh);
 }
 
 /**

@@ -6,9 +6,12 @@ import { element, icon, renew } from './element.js';
  * resultNote shows a text. It is hidden while that is empty.
  * @param {string} text
  * @param {(() => void) | false} dismiss false while the action is going on
+ * @param {string[]} [details] go under a fold
  */
-export const resultNote = (text, dismiss) => element('div', { class: 'result', key: 'result', hidden: !text },
-  element('p', { role: 'status', key: 'said', hidden: !text }, text),
+export const resultNote = (text, dismiss, details = []) => element('div', { class: 'result', key: 'result', hidden: !text },
+  element('div', {},
+    element('p', { role: 'status', key: 'said', hidden: !text }, text),
+    details.length > 0 && element('details', {}, element('summary', {}, `Show all ${details.length}`), details.map(line => element('p', {}, line)))),
   text && dismiss && element('button', { type: 'button', key: 'dismiss', 'aria-label': 'Dismiss', onclick: dismiss }, icon('failed')));
 
 /**

@@ -5,6 +5,7 @@ import { whyInFlight } from './advice.js';
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { claims, disagree, signedAnswers } from './claims.js';
+import { inPageWords } from './phrases.js';
 import { time } from './time.js';
 import {
   askerText, fullStop, guestState, holdText, isOpen, lacksApproval, listText, named, orderText, plain, questionText, runsAt, signersText,
@@ -97,7 +98,7 @@ export const attentionRow = e => row({
   href: e.view && `#/${e.view}`,
   colour: e.level === 'suggestion' ? 'quiet' : 'look',
   sign: e.kind === 'unknown' ? 'unknown' : 'alert',
-  title: plain(e.text), about: fullStop(e.remedy),
+  title: plain(e.text), about: fullStop(inPageWords(e.remedy ?? '')),
 });
 
 // unknownRow shows an operation whose outcome people have to settle.

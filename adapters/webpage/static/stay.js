@@ -5,13 +5,16 @@ import { comingGuests } from './coming.js';
 import { askFirst } from './confirm.js';
 import { element, icon } from './element.js';
 import { awaitMarks, callEach } from './keepmany.js';
-import { addFateOfRow, followResults, isOutdated, isSafe, progressText, summaryText } from './keepresult.js';
+import { addFateOfRow, followResults, isOutdated, isSafe, progressText, resultLines, summaryText } from './keepresult.js';
 import { reachOfNo } from './lateno.js';
 import { fromBase64 } from './order/bytes.js';
 import { readOrder } from './order/document.js';
 import { resultNote, tellEverywhere } from './result.js';
+import { inPlace } from './taps.js';
 import { momentText, time } from './time.js';
-import { guestState, guestWhy, holdText, isOpen, lacksApproval, listText, noReason, quotedReason, runsAt, targetText } from './words.js';
+import {
+  guestState, guestWhy, holdText, isOpen, lacksApproval, listText, noReason, orderText, quotedReason, runsAt, targetText,
+} from './words.js';
 
 /**
  * @typedef {import('./api.js').Failure} Failure
@@ -112,7 +115,10 @@ function besides(known, guests) {
 export function keeper({ session, signal, look }, draw) {
   const keeping = new Set(), recorded = new Set(); // the nonces of guests
   const progress = new Map(); // a text for each tap whose keeps are going on
+  const actedOn = new Map(); // the newest result, by the nonce of its guest
+  const tappedBursts = new Set();
   let results = []; // of the taps that are over
+  let rows = [], bursts = []; // as they were last drawn
   let following = new AbortController();
   signal.addEventListener('abort', () => following.abort());
 
@@ -134,8 +140,8 @@ export function keeper({ session, signal, look }, draw) {
     } catch (thrown) {
       const problem = /** @type {Failure} */ (thrown);
       const undecided = problem.status === 0 || (problem.status >= 500 && !problem.halted && !problem.damaged);
-      const again = undecided ? ' It may still be destroyed. Keep it again to be certain.' : '';
-      return { g, failure: `${targetText(g)}: ${textOf(problem, g.name)}${again}`, isUndecided: undecided, isGone: problem.status === 412 };
+      const again = undecided ? 'Keep it again, because it may still be destroyed. ' : '';
+      return { g, failure: `${again}${targetText(g)}: ${textOf(problem, g.name)}`, isUndecided: undecided, isGone: problem.status === 412 };
     }
   }
 
@@ -162,7 +168,10 @@ export function keeper({ session, signal, look }, draw) {
       progress.set(guests, text);
       if (!signal.aborted) draw();
     };
-    for (const g of guests) keeping.add(g.nonce);
+    for (const g of guests) {
+      keeping.add(g.nonce);
+      actedOn.set(g.nonce, { g });
+    }
     if (burst) tellEverywhere('');
     show(results.filter(r => !r.kept && (r.g ? !keeping.has(r.g.nonce) : !burst))); // other guests' failures still count
     say(`Keeping ${guests.length === 1 ? targetText(guests[0]) : `${guests.length} guests`}…`);
@@ -171,6 +180,7 @@ export function keeper({ session, signal, look }, draw) {
     /** @type {Result[]} */
     const own = await callEach(guests, g => keepOne(g, post));
     if (burst) own.push(.../** @type {Result[]} */ (await keepLater(burst, own, post)));
+    for (const result of own.filter(r => r.g)) actedOn.set(result.g.nonce, result);
     for (const { kept } of own.filter(isSafe)) recorded.add(/** @type {{nonce: string}} */ (kept).nonce);
     await callEach(own.filter(r => r.g), addFateOfRow);
 
@@ -190,35 +200,51 @@ export function keeper({ session, signal, look }, draw) {
 
   // burstButton offers to keep all guests of a burst. A caller's newest burst also stands for the rest of that caller's destroys.
   function burstButton(burst, isNewest, bin) {
-    const { by, since, guests } = burst;
+    const { key, by, since, guests, hasLeft } = burst;
     const others = isNewest ? besides(guests, restOf(burst, bin, session)) : [];
     const all = [...guests, ...others], busy = all.every(g => keeping.has(g.nonce));
     const othersText = others.length > 2 ? `${others.length} more` : listText(others.map(targetText));
+    const onclick = () => {
+      tappedBursts.add(key);
+      keep(all, isNewest ? burst : undefined);
+    };
 
-    return element('div', { key: `burst ${guests.at(-1).nonce}` },
+    return element('div', { key },
       element('p', {}, element('b', {}, `${by} removed ${guests.length} guests`),
         element('small', {}, others.length > 0 ? `and asked to destroy ${othersText}` : ['the first ', time(since, 'within')])),
       element('button', {
-        type: 'button', disabled: busy, 'aria-label': `Keep all ${all.length} that ${by} removed`,
-        onclick: () => keep(all, isNewest ? burst : undefined),
-      }, icon('kept'), busy ? 'Keeping them…' : `Keep all ${all.length}`));
+        type: 'button', class: 'keep', disabled: busy || hasLeft, 'aria-label': !hasLeft && `Keep all ${all.length} that ${by} removed`, onclick,
+      }, icon('kept'), busy ? 'Keeping…' : hasLeft ? `${guests.filter(isKept).length} kept` : `Keep all ${all.length}`));
   }
 
+  // isKept reports whether the reader has kept a row's own guest.
+  const isKept = ({ nonce }) => actedOn.has(nonce) && isSafe(actedOn.get(nonce)) && !actedOn.get(nonce).fateOfRow;
+
   return {
-    button: g =>
-      takesKeep(g) && mayWithdraw(g, session) &&
+    isKept,
+    // button stays in a row after its keep, so that the row keeps its height.
+    button(g) {
+      const isOver = g.hasLeft || !takesKeep(g), busy = keeping.has(g.nonce);
+      return (!isOver || g.key && actedOn.has(g.nonce)) && mayWithdraw(g, session) &&
         element('button', {
-          type: 'button', class: 'keep', disabled: keeping.has(g.nonce), 'aria-label': `Keep it: ${targetText(g)}`,
-          onclick: () => keep([g]),
-        },
-          icon('kept'), keeping.has(g.nonce) ? 'Keeping it…' : 'Keep it'),
+          type: 'button', class: 'keep', disabled: busy || isOver, 'aria-label': !isOver && `Keep it: ${targetText(g)}`, onclick: () => keep([g]),
+        }, icon('kept'), isOver && isKept(g) ? 'Kept' : busy ? 'Keeping…' : isOver ? 'Not kept' : 'Keep it');
+    },
+    // rows returns the rows of a list. Those that the reader has acted on stay in their place, unless their guest is removed again.
+    rows(guests) {
+      const waiting = guests.filter(takesKeep), stays = g => actedOn.has(g.nonce) && !isOutdated(actedOn.get(g.nonce), waiting);
+      rows = inPlace(rows, guests.map(g => ({ ...g, key: g.nonce })), stays);
+      return rows;
+    },
     // updated returns a guest of a list that may be older than its keep.
     updated: g => recorded.has(g.nonce) && !isLeaving(g) ? { ...g, status: { phase: 'ended', guest: 'leaving' }, hurry: undefined, why: '' } : g,
     // bursts has a button for each group of guests that were removed together.
     bursts(guests, coming) {
       const removed = [...guests.filter(takesKeep), ...comingGuests(coming).filter(g => g.stage === 'queued')];
-      const bursts = burstsOf(removed.filter(g => mayWithdraw(g, session)));
-      const isNewest = burst => bursts.find(b => b.by === burst.by) === burst;
+      const keyOf = b => bursts.find(old => old.by === b.by && Math.abs(old.until - b.until) <= night)?.key ?? `burst ${b.guests[0].nonce}`;
+      const now = burstsOf(removed.filter(g => mayWithdraw(g, session))).map(b => ({ ...b, key: keyOf(b) }));
+      const isNewest = burst => now.find(b => b.by === burst.by) === burst;
+      bursts = inPlace(bursts, now, b => tappedBursts.has(b.key));
       return element('div', { class: 'bursts', key: 'bursts' }, bursts.map(b => burstButton(b, isNewest(b), { guests, coming })));
     },
     // said shows the result for the guests, unless they are in the recycle bin again.
@@ -226,7 +252,7 @@ export function keeper({ session, signal, look }, draw) {
       const waiting = guests.filter(takesKeep);
       results = results.filter(result => !isOutdated(result, waiting));
       const text = [...progress.values(), summaryText(results)].filter(Boolean).join(' ');
-      return resultNote(text, progress.size === 0 && (() => show([])));
+      return resultNote(text, progress.size === 0 && (() => show([])), resultLines(results));
     },
   };
 }
@@ -277,7 +303,7 @@ export function requester({ get, post, go, session, signal }, draw) {
       const problem = /** @type {Failure} */ (thrown);
       if (signal.aborted) return;
       said = `${targetText(g)}: ${textOf(problem, g.name)}`;
-      if (problem.status === 0 || problem.status >= 500) said += ' Check the open requests before you ask again.';
+      if (problem.status === 0 || problem.status >= 500) said = `Check the open requests before you ask again. ${said}`;
     }
     busy = false;
     draw();
@@ -335,6 +361,12 @@ export const objections = ({ objections: all = [], last_no_unknown: unknown }) =
   },
   unknown && { title: 'People may have declined this before', more: 'writ can’t read all earlier orders now.' },
 ].filter(Boolean));
+
+// followerWarning names the open request for which a request shuts its guest down.
+export function followerWarning({ nonce }, open) {
+  const next = open.find(r => r.after === nonce);
+  return next && { title: `This shutdown prepares another request: ${orderText(next)}`, more: 'That needs its own approval.' };
+}
 
 // earlierDecisions lists what an approver must know about a request's guest and requester, as titles with more text.
 export const earlierDecisions = r => [

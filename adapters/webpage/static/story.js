@@ -3,7 +3,7 @@
 import { byDay, time } from './time.js';
 import { element } from './element.js';
 import { isCaller, isUnexpected, obstaclesIn } from './phrases.js';
-import { fullStop, listText, quotedReason } from './words.js';
+import { askerText, fullStop, listText, quotedReason } from './words.js';
 
 const people = signers => listText([...new Set((signers ?? []).map(s => s.person))]);
 
@@ -83,7 +83,7 @@ export const storyOfRequest = request => [
   {
     at: request.made_at,
     key: 'asked',
-    text: `${request.requested_by} requested it${through(request)}.`,
+    text: request.origin?.kind === 'tool' ? `${askerText(request)} requested it.` : `${request.requested_by} requested it${through(request)}.`,
   },
   ...request.approvals.map(a => ({
     at: a.at,

@@ -4,7 +4,7 @@ import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 import {
-  decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn, withoutDialError,
+  decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, isUnprotected, obstaclesIn, withoutDialError,
   withoutDigests,
 } from './phrases.js';
 import { beforeReason, rewordings } from './rewordings.js';
@@ -91,10 +91,11 @@ export function obstacleOf(text, op) {
     };
   }
   if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(withoutDigests(rest)) };
+  if (isUnprotected(obstacle)) return { title: `${what} is no longer protected`, more: fullStop(rest) };
   if (guestObstacles.has(field)) {
     return { title: `${what} ${guestObstacles.get(field)}`, more: fullStop(rest.split('; ').slice(1).join('; ') || rest) };
   }
-  return { title: unfit, more: fullStop(rest) };
+  return { title: unfit, more: fullStop(withoutDialError(rest)) };
 }
 
 // interruptionOf warns if an operation also stops the running guest. Orders to stop it say so themselves.
@@ -174,6 +175,9 @@ export const countText = (n, one, many) => `${numbers[n] ?? n.toLocaleString('en
 // listText joins names: 'alice, bob and carol'.
 export const listText = (names, last = 'and') =>
   names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} ${last} ${names.at(-1)}`;
+
+// shortList lists as many names as fit on a phone.
+export const shortList = names => listText(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names);
 
 /**
  * signersText says whose signatures are missing, such as "alice or bob", or "2 of alice, bob and carol".

@@ -2,8 +2,9 @@
 // identifiers and digests, and belongs under a fold.
 
 import { element, icon } from '../element.js';
+import { partsOfReason } from '../phrases.js';
 import { instantText, time, withReadersTimes } from '../time.js';
-import { capital, listText, named } from '../words.js';
+import { capital, listText, named, shortList } from '../words.js';
 import { oldValues, parseCall } from './call.js';
 import { expectationWords, orderWords, totalSize } from './words.js';
 
@@ -25,12 +26,12 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
  * orderFrame shows an order that was read from the signed bytes: what happens, who asked and why, and what is lost.
  * `decided` leaves only the first of these outside a fold, and `withDetails` folds the identifiers into this frame.
  * @param {ReadOrder} order must have `signed`
- * @param {{label?: string, seals?: Content, decided?: boolean, withDetails?: boolean}} [options]
+ * @param {{label?: string, seals?: Content, decided?: boolean, withDetails?: boolean, origin?: {kind: string}}} [options]
  */
-export function orderFrame(order, { label = 'What you sign', seals, decided = false, withDetails = decided } = {}) {
+export function orderFrame(order, { label = 'What you sign', seals, decided = false, withDetails = decided, origin } = {}) {
   const { signed, lost = [] } = /** @type {Required<ReadOrder>} */ (order), words = orderWords(signed);
   const decision = [
-    element('p', { class: 'asked', key: 'asked' }, `${signed.requested_by} requested it: `, element('q', {}, signed.reason)),
+    asked(signed, origin),
     losses(signed, words, lost),
     words.changes && theCall(signed.params, words.changes),
   ];
@@ -39,6 +40,18 @@ export function orderFrame(order, { label = 'What you sign', seals, decided = fa
     !decided && decision,
     seals,
     withDetails && fold(decided && decision, details(order)));
+}
+
+// asked shows who has asked, and why. Any requester can write the gateway's phrases, so they only count if the request came from there.
+function asked({ reason, requested_by: requester }, origin) {
+  const { own, warning, claim } = ['tool', 'click'].includes(origin?.kind) ? partsOfReason(reason) : { own: reason, warning: '', claim: '' };
+  const tool = origin?.kind === 'tool' && /^([^\s@]+) asked Proxmox VE for this/.exec(reason)?.[1];
+  const line = (key, intro, text) => text && element('p', { class: 'asked', key }, intro, element('q', {}, text));
+  return [
+    line('asked', `${tool || requester} requested it${tool && tool !== requester ? `, with ${requester}’s login` : ''}: `, own),
+    line('warning', element('b', { class: 'look' }, element('span', { class: 'state' }, 'writ warns: ')), warning),
+    line('claim', `${tool || requester} claims: `, claim),
+  ];
 }
 
 // detailsFrame shows the rest of an order.
@@ -152,9 +165,6 @@ export function lossOfAll(orders) {
   const waits = taking.every(({ signed }) => signed.set_aside !== undefined && !signed.at_once);
   return counts.length > 0 ? `Lost for good${waits ? ' after the recycle bin' : ''}: ${atMost}${counts.join(', ')}` : '';
 }
-
-// shortList lists as many names as fit on a phone. The details have all of them.
-const shortList = names => listText(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names);
 
 // diskNames names the disks, unless the order's title already does.
 const diskNames = ({ target }, disks) => disks.every(d => d.name === target.volume) ? '' : `: ${shortList(disks.map(d => d.name))}`;

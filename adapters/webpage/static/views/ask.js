@@ -66,11 +66,12 @@ export async function show(place, [type, vmid], context) {
   context.signal.addEventListener('abort', () => previewing.abort());
   // A click on a button ends the input before it. If the page changed before the click is complete, it would miss the button.
   let released = Promise.resolve();
-  place.addEventListener('pointerdown', () => {
-    released = new Promise(done =>
-      ['pointerup', 'pointercancel']
-        .forEach(end => addEventListener(end, () => setTimeout(done), { once: true, signal: context.signal })));
-  }, { signal: context.signal });
+  for (const device of ['pointer', 'mouse']) { // a tap has mouse events too, after those of its pointer
+    place.addEventListener(`${device}down`, () => {
+      released = new Promise(done =>
+        [`${device}up`, 'pointercancel'].forEach(end => addEventListener(end, () => setTimeout(done), { once: true, signal: context.signal })));
+    }, { signal: context.signal });
+  }
 
   context.title('Request an operation');
   typed.class ??= 'guest-destroy';
@@ -164,8 +165,9 @@ export async function show(place, [type, vmid], context) {
 
   function oninput(event) {
     noteInput(typed, event);
-    if (state.isRefused) Object.assign(state, { said: [], isRefused: false }); // that was about another input
-    if (event.target.name === 'days') draw();
+    const wasRefused = state.isRefused;
+    if (wasRefused) Object.assign(state, { said: [], isRefused: false }); // that was about another input
+    if (wasRefused || event.target.name === 'days') draw(); // now, and not under the tap that ends the input
     if (event.target.name !== 'guest') return;
 
     for (const name of ['archive', 'storage']) delete typed[offersOf(name)]; // those were another guest's
@@ -257,7 +259,7 @@ export async function show(place, [type, vmid], context) {
   async function ask(fields) {
     if (state.busy) return;
     const began = Date.now(), form = /** @type {TextForm} */ (new FormData(fields));
-    const name = form.get('guest')?.trim(), days = Number(form.get('days'));
+    const said = form.get('guest')?.trim(), name = (isOwnName(said) && listed()?.name) || said, days = Number(form.get('days'));
     try {
       /** @type {{intent: object} & Record<string, unknown>} */
       const body = { intent: intentOf(form, guests, unlisted), reason: tidyReason(/** @type {string} */ (form.get('reason'))) };
@@ -279,7 +281,7 @@ export async function show(place, [type, vmid], context) {
       state.said = [inFormWords(problem, fields, name)];
       state.isRefused = !(problem.status === 0 || problem.status >= 500);
       if (state.isRefused) preview(); // the guest may have changed, and need another option
-      else state.said.push(' ', await whatBecame(form, began));
+      else state.said.unshift(await whatBecame(form, began), ' ');
     }
     state.busy = false;
     if (!context.signal.aborted) draw();
@@ -292,8 +294,8 @@ export async function show(place, [type, vmid], context) {
       const matchesForm = r => r.class === form.get('class') && r.reason === tidyReason(form.get('reason'));
       const isRecent = r => Date.parse(r.made_at) >= began - 60_000;
       const made = requests.find(r => r.asked_by === session.name && matchesForm(r) && isRecent(r));
-      if (made) return element('a', { href: `#/request/${made.nonce}` }, 'But the request is on record.');
-      return ['It is not in ', element('a', { href: '#/' }, 'the list'), ' yet. Look there again before you send another one.'];
+      if (made) return element('a', { href: `#/request/${made.nonce}` }, 'Open the request, which is on record.');
+      return ['Look at ', element('a', { href: '#/' }, 'the list'), ' before you send another one. It is not there yet.'];
     } catch {
       return ['Look at ', element('a', { href: '#/' }, 'the list'), ' before you send another one.'];
     }
@@ -462,7 +464,11 @@ function namesOf(guests) {
   return ({ name, vmid }) => name && names.get(name) === 1 ? name : String(vmid);
 }
 
-const guestsCalled = (said, guests) => guests.filter(g => said && (String(g.vmid) === said || g.name === said));
+// guestsCalled ignores the case, unless a guest has exactly that name.
+function guestsCalled(said, guests) {
+  const exact = guests.filter(g => said && (String(g.vmid) === said || g.name === said));
+  return exact.length > 0 ? exact : guests.filter(g => said && g.name.toLowerCase() === said.toLowerCase());
+}
 
 // guestOf finds the guest with this name or number. `unlisted` says why the list of guests is missing.
 function guestOf(said, type, guests, unlisted) {

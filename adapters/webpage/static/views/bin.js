@@ -51,7 +51,7 @@ export async function show(place, _params, context) {
   async function findBackups() {
     if (asking) return;
     asking = true;
-    const unread = guests.filter(g => !plans.get(g.nonce));
+    const unread = guests.filter(g => !plans.get(g.nonce) || (!isLeaving(g) && plans.get(g.nonce).stage !== stageOf(g)));
     while (unread.length > 0 && !context.signal.aborted) {
       await readBackups(unread.splice(0, guestsPerCall));
       if (!context.signal.aborted) draw();
@@ -62,20 +62,31 @@ export async function show(place, _params, context) {
   async function readBackups(group) {
     const vmids = group.map(g => g.target.guest.vmid);
     const list = await get(`/v1/backups?vmid=${vmids.join(',')}`).catch(() => ({ guests: [] }));
-    for (const { nonce, target } of group) {
-      const found = list.guests.find(({ vmid }) => vmid === target.guest.vmid);
-      plans.set(nonce, found ? { remains: found.backups, unknown: found.unknown } : null);
+    for (const g of group) {
+      const found = list.guests.find(({ vmid }) => vmid === g.target.guest.vmid);
+      plans.set(g.nonce, found ? { remains: found.backups, unknown: found.unknown, stage: stageOf(g), read_at: new Date().toISOString() } : null);
     }
+  }
+
+  function backupOf({ nonce }) {
+    const plan = plans.get(nonce);
+    return plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…';
   }
 
   // destroyNow requests the guest's own operation without the wait, and shows the request, which people then sign.
   async function destroyNow(g) {
     const draft = drafts.get(g.nonce) ?? {};
     drafts.set(g.nonce, draft);
+    const backup = element('span', {}, 'Looking…');
+    readBackups([g]).then(() => {
+      renew(backup, backupOf(g));
+      if (!context.signal.aborted) draw();
+    });
+
     const agrees = await askFirst({
       question: `Destroy ${targetText(g)} now?`,
-      more: 'As soon as people approve your request, the guest is destroyed for good, and can’t be kept any more.' +
-        (freeze ? ' The freeze doesn’t stop that.' : ''),
+      more: ['As soon as people approve your request, the guest is destroyed for good, and can’t be kept any more.',
+        freeze && ' The freeze doesn’t stop that.', element('br'), 'Backup: ', backup],
       field: reasonField(draft),
     }, context.signal);
     if (!agrees) return;
@@ -90,7 +101,7 @@ export async function show(place, _params, context) {
       const problem = /** @type {Failure} */ (thrown);
       if (context.signal.aborted) return;
       refusal = `${targetText(g)}: ${problem.message.includes('\n') ? problem.message : textOf(problem, g.name)}`;
-      if (problem.status === 0 || problem.status >= 500) refusal += ' Check the open requests before you ask again.';
+      if (problem.status === 0 || problem.status >= 500) refusal = `Check the open requests before you ask again. ${refusal}`;
     }
     requesting = false;
     draw();
@@ -111,7 +122,7 @@ export async function show(place, _params, context) {
 
   function draw() {
     guests = guests.map(keep.updated);
-    const waiting = guests.filter(g => !isLeaving(g)), hurried = waiting.filter(g => g.hurry).length;
+    const rows = keep.rows(guests), waiting = guests.filter(g => !isLeaving(g)), hurried = waiting.filter(g => g.hurry).length;
     const none = unreadable > 0 ? 'What is in the recycle bin is unknown'
       : partial ? 'None of your requests has a guest in the recycle bin' : 'The recycle bin is empty';
     renew(place,
@@ -123,14 +134,14 @@ export async function show(place, _params, context) {
           : hurried > 0 ? `${countText(hurried, 'guest is', 'guests are')} destroyed as soon as “Destroy now” is approved.`
           : waiting.length > 0 && fateOfAll(waiting))),
       element('div', { class: 'column wide rows' },
-        guests.length > 0 && table(),
+        rows.length > 0 && table(rows),
         notes(),
-        comingList(coming),
+        comingList(coming, guests),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
           factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),
           offersNow && element('p', { class: 'more' },
             '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
-        guests.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
+        rows.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
           element('p', { class: 'measure' },
             'writ takes back its own changes to the guest’s autostart and protection, but doesn’t start it. ' +
               'The record says who kept it.'))));
@@ -144,7 +155,7 @@ export async function show(place, _params, context) {
         comingNote(coming),
         again.said(),
         refused(),
-        stop.said(Boolean(freeze)),
+        stop.said(freeze?.freeze ?? false),
         unreadable > 0 && element('p', { key: 'unreadable' },
           stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} an unreadable record`),
           ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.')),
@@ -152,50 +163,55 @@ export async function show(place, _params, context) {
       element('div', { class: 'stops', key: 'stops' }, keep.bursts(guests, coming), stop.button(Boolean(freeze))));
   }
 
-  function table() {
+  function table(rows) {
     const head = text => element('th', { role: 'columnheader', scope: 'col' }, text);
     return element('table', { class: 'cards bin', role: 'table', key: 'table' },
       element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' },
         ['Guest', 'Destroyed for good', 'Size', 'Backup', 'Requested by'].map(head), head(element('span', { class: 'unseen' }, 'Decide')))),
-      element('tbody', { role: 'rowgroup' }, guests.map(row)));
+      element('tbody', { role: 'rowgroup' }, rows.map(row)));
   }
 
   function row(g) {
-    const { guest, node } = g.target, plan = plans.get(g.nonce);
+    const { guest, node } = g.target, keepButton = keep.button(g);
+    const isOver = g.hasLeft || isLeaving(g);
     const cell = (label, ...children) => element('td', { role: 'cell', 'data-label': label }, children);
     return element('tr', { role: 'row', key: g.nonce },
       cell(undefined, element('a', { class: 'what', href: `#/guest/${guest.vmid}` }, targetText(g)),
         element('small', {}, `${g.template ? 'Template' : capital(kindText(guest))} ${guest.vmid}, ${node}`)),
-      cell('Destroyed', dayOf(g)),
+      cell('Destroyed', !g.hasLeft ? dayOf(g) : keep.isKept(g) ? 'Never, because it was kept' : 'It has left the recycle bin'),
       cell('Size', g.size > 0 ? sized(g.size) : 'Unknown'),
-      cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
+      cell('Backup', element('span', {}, backupOf(g))),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
-      element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
-        g.hurry && element('a', {
+      element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keepButton, !isOver && again.button(g),
+        g.hurry && !isOver && element('a', {
           class: 'button destroy', key: 'hurry', href: `#/request/${g.hurry.nonce}`, 'aria-label': `See the request: ${targetText(g)}`,
         }, 'See the request'),
-        offersNow && waitsForItsDay(g) &&
+        offersNow && (isOver ? keepButton?.disabled : waitsForItsDay(g)) && // then it is hidden, and holds its place
           element('button', {
-            type: 'button', key: 'now', class: 'destroy', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`,
+            type: 'button', key: 'now', class: 'destroy', disabled: requesting || isOver, 'aria-label': `Destroy now: ${targetText(g)}`,
             onclick: () => destroyNow(g),
           }, 'Destroy now'))));
   }
 }
 
-// fateOfAll says what happens to the waiting guests. A condition only comes first if it holds for all, because the others seem safer then.
+// fateOfAll says what happens to the waiting guests. Each counts once, as its row has it.
 export function fateOfAll(waiting) {
-  const one = waiting.length === 1, subject = one ? 'it' : 'each';
-  const held = waiting.filter(g => holdText(g) || guestState(g) === 'stranded').length;
-  const unapproved = waiting.filter(lacksApproval).length;
-  const size = waiting.every(g => g.size > 0) ? waiting.reduce((n, g) => n + g.size, 0) : 0;
+  const kindOf = g => guestState(g) === 'stranded' ? 'stranded' : holdText(g) ? 'held' : lacksApproval(g) ? 'unapproved' : 'due';
+  const [due, unapproved, held, stranded] = ['due', 'unapproved', 'held', 'stranded'].map(kind => waiting.filter(g => kindOf(g) === kind));
+  const count = (some, one, many) => some.length > 0 && countText(some.length, one, many);
 
-  const fate = `is destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}.`;
-  if (held === waiting.length) return `Once nothing holds it back, ${subject} ${fate}`;
-  if (unapproved === waiting.length) return `Once approved, ${subject} ${fate}`;
+  function fate(some) {
+    const one = some.length === 1, size = some.every(g => g.size > 0) ? some.reduce((n, g) => n + g.size, 0) : 0;
+    const subject = some.length === waiting.length ? `${one ? 'it' : 'each'} is` : count(some, 'is', 'are each').toLowerCase();
+    return `${subject} destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}`;
+  }
 
-  const exception = held > 0 ? ` ${countText(held, 'is', 'are')} held back.`
-    : unapproved > 0 ? ` ${countText(unapproved, 'lacks', 'lack')} approval.` : '';
-  return `${capital(subject)} ${fate}${exception}`;
+  if (held.length === waiting.length) return `Once nothing holds it back, ${fate(held)}.`;
+  if (unapproved.length === waiting.length) return `Once approved, ${fate(unapproved)}.`;
+  return [
+    due.length > 0 && capital(fate(due)), count(unapproved, 'lacks approval', 'lack approval'), count(held, 'is held back', 'are held back'),
+    count(stranded, 'is stranded', 'are stranded'),
+  ].filter(Boolean).map(text => `${text}.`).join(' ');
 }
 
 const noBackup = () => element('small', { class: 'look' }, element('span', { class: 'state' }, 'No backup'));
@@ -221,4 +237,7 @@ function dayOf(g) {
   ];
 }
 
-const waitsForItsDay = g => g.since && !isLeaving(g) && !g.at_once && !g.hurry;
+const waitsForItsDay = g => g.since && !g.at_once && !g.hurry;
+
+// stageOf changes with a guest's order. Its backups are then read again.
+const stageOf = g => [guestState(g), g.signed, g.hurry?.nonce].join();

@@ -59,7 +59,7 @@ export async function show(place, _params, context) {
       decide(),
       element('p', { role: 'status', key: 'said', hidden: !state.said }, state.said),
       element('p', { key: 'again' }, stop.button(false, 'Freeze for another reason')),
-      stop.said(true)));
+      stop.said(freeze.freeze)));
   }
 
   function released() {

@@ -4,6 +4,7 @@ import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
 import { freezeNote, readFreeze } from '../frozen.js';
 import { claimsSection } from '../ledger.js';
+import { readPlan } from '../present.js';
 import { isMoving, keeper, readBin, requester, stayNote } from '../stay.js';
 import { dayText, time, withReadersTimes } from '../time.js';
 import { askerText, capital, kindText, named, orderText, plain } from '../words.js';
@@ -11,19 +12,23 @@ import { askerText, capital, kindText, named, orderText, plain } from '../words.
 export async function show(place, [number, id], context) {
   const { get, session } = context, vmid = Number(number);
   const order = id?.replace(/^([0-9a-f]{8})[0-9a-f]+$/, '$1'); // stories have short ids
-  const me = session.person ?? session.name;
+  const me = session.person ?? session.name, reads = session.scopes.includes('read');
   const keep = keeper(context, draw), again = requester(context, draw);
-  let guest, story, others, requests, stay, plan, record, freeze;
+  let guest, story, others, requests, stay, plan, planned, record, freeze;
 
   await context.follow(look);
-  askHost();
 
-  // askHost adds what would be lost with the guest. The page doesn't wait for it.
+  // askHost adds what would be lost with the guest, and again for another guest or order. The page doesn't wait for it.
   async function askHost() {
-    if (!guest || !session.scopes.includes('read')) return;
-    plan = await get(`/v1/plan?${new URLSearchParams({ class: 'guest-destroy', type: guest.type, vmid: String(vmid) })}`)
-      .catch(() => undefined);
-    if (!context.signal.aborted) draw();
+    const subject = JSON.stringify([guest?.identity, guest?.created, guest?.name, stay?.nonce, stay?.wait.state, requests.map(r => r.nonce)]);
+    if (subject === planned) return;
+
+    [planned, plan] = [subject, undefined];
+    if (!guest || !reads) return;
+    const found = await readPlan(get, { class: 'guest-destroy', target: { guest: { type: guest.type, vmid } } });
+    if (subject !== planned || context.signal.aborted) return;
+    plan = found;
+    draw();
   }
 
   async function look() {
@@ -42,6 +47,7 @@ export async function show(place, [number, id], context) {
     const isPresent = story === present && (asked || !order || !stories.partial), here = ({ target }) => isPresent && target.guest?.vmid === vmid;
     [guest, requests, stay, record] = [isPresent ? now : undefined, open.filter(here), guests.find(here), stories];
     others = all.filter(s => s !== story).reverse();
+    askHost();
     draw();
     return Boolean(stay) && isMoving(stay);
   }
@@ -55,7 +61,9 @@ export async function show(place, [number, id], context) {
         element('header', { class: 'head' }, element('h1', {}, named(name, last)),
           element('p', { class: 'lead' },
             guest ? leadOf(guest)
-              : story?.gone_at ? plain(story.headline) : `Proxmox VE has no guest with the number ${vmid} now, or doesn’t answer.`)),
+              : story?.gone_at ? plain(story.headline)
+              : reads ? `Proxmox VE has no guest with the number ${vmid} now, or doesn’t answer.`
+              : 'To see how it is now, your access needs the scope read.')),
         keep.said(stay ? [stay] : []),
         again.said(),
         stay && stayNote(stay, keep.button(stay), again.button(stay)),
@@ -109,7 +117,7 @@ const note = (r, me) => element('section', { class: r.may_sign.includes(me) ? 'n
   icon('sign'), element('div', {},
     element('h2', {}, `${askerText(r)} asked: ${orderText(r)}${r.at_once ? ' now' : r.set_aside ? ' on its day' : ''}`),
     element('p', {},
-      r.may_sign.includes(me)
+      r.may_sign.includes(me) && !r.status?.blocked
         ? r.needed - r.approvals.length === 1 ? 'Your signature is the last one needed. ' : 'It needs your signature. '
         : '',
       element('a', { href: `#/request/${r.nonce}` }, 'Read the request'))));

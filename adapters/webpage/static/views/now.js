@@ -52,7 +52,8 @@ export async function show(place, _params, context) {
     const { requests, next } = asked;
     const yours = requests.filter(r => lacksApproval(r) && !r.status?.blocked && r.may_sign.includes(me))
       .sort((a, b) => a.expires_at < b.expires_at ? -1 : 1);
-    const others = requests.filter(r => !yours.includes(r) && (lacksApproval(r) || !r.set_aside)); // the recycle bin shows the rest
+    const rest = requests.filter(r => !yours.includes(r) && (lacksApproval(r) || !r.set_aside)); // the recycle bin shows its own
+    const others = rest.filter(r => lacksApproval(r) && !r.status?.blocked), decided = rest.filter(r => !others.includes(r));
     const unsettled = recovery.ops.filter(needsPeople);
     const running = recovery.ops.filter(o => !unsettled.includes(o));
     const fresh = requests.length + recovery.ops.length + ended.ops.length === 0;
@@ -64,7 +65,7 @@ export async function show(place, _params, context) {
     const known = session.by !== 'local', frozen = entries.some(e => e.kind === 'frozen');
     const news = newsOf({
       yours: rows.yours.length, unsettled, others: known ? others.length : rows.others.length, running: running.length, known,
-      partly: Boolean(next),
+      partly: Boolean(next), decided: decided.length,
       blocked, problems, checking: !attention,
     });
 
@@ -91,6 +92,7 @@ export async function show(place, _params, context) {
         section('Needs your approval', rows.yours),
         section('Running', running.map(runningRow)),
         section(session.by === 'local' ? 'Needs approval' : 'Waiting for others', rows.others),
+        section('Needs no approval', requestRows(decided, me)),
         next && moreButton('Show more requests', () => {
           history.replaceState({ ...history.state, pages: ++pages }, '');
           return context.look();
@@ -143,11 +145,12 @@ async function openRequests({ get }, pages) {
 }
 
 // newsOf returns the headline, which says what needs the reader, and a sentence about the rest.
-export function newsOf({ yours, unsettled, others, running, known, partly, blocked, problems = 0, checking }) {
+export function newsOf({ yours, unsettled, others, decided = 0, running, known, partly, blocked, problems = 0, checking }) {
   const toDecide = yours + unsettled.length + (known ? 0 : others), needs = toDecide + problems;
   const rest = [
     running > 0 && `${countText(running, 'operation is', 'operations are')} running.`,
     known && others > 0 && `${countText(others, 'request waits', 'requests wait')} for others.`,
+    decided > 0 && `${countText(decided, 'open request needs', 'open requests need')} no approval.`,
   ].filter(Boolean).join(' ');
   const more = rest || 'No open requests, and nothing is running.';
   if (blocked && toDecide === 0) return { headline: standstill, more };

@@ -13,14 +13,15 @@ import {
 } from '../facts.js';
 import { effectOn, freezeNote, readFreeze } from '../frozen.js';
 import { toolsWarning } from '../keepresult.js';
+import { oneAtATime } from '../live.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
 import { detailsFrame, fold, hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
-import { decodeObstacle, isInUse } from '../phrases.js';
+import { decodeObstacle, isAnotherGuest, isInUse } from '../phrases.js';
 import { knownObstacles, presentBackup, presentBackupWarning, presentGaps, readPlan, uncheckedWarning } from '../present.js';
-import { earlierDecisions, keeper, mayWithdraw, missingText, objections, readBin, requester, stayNote } from '../stay.js';
+import { earlierDecisions, followerWarning, keeper, mayWithdraw, missingText, objections, readBin, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import {
   capital, comingDay, fateText, fullStop, guestState, holdText, interruptionOf, isOpen, isSubmitted, listText, missingApprovals, named,
@@ -51,8 +52,10 @@ export async function show(place, [nonce], context) {
   let request, policy, next = [], before, guest, plan, stay, freeze, successor, recycled = [];
   let answered = 0; // counts the service's answers to the reader's changes
 
+  const askHost = oneAtATime(readHost);
+  let stage, follower; // of the request, when the host was last asked; and the request that waits for this one
+
   await context.follow(look);
-  askHost();
 
   // readShutdown reads the order that must have shut the guest down first.
   async function readShutdown(nonce) {
@@ -60,11 +63,13 @@ export async function show(place, [nonce], context) {
     return { request, order: await readRequest(nonce, request) };
   }
 
-  // askHost adds what Proxmox VE says now. The page doesn't wait for it.
-  async function askHost() {
+  // readHost adds what Proxmox VE says now, unless that is about another guest. The page doesn't wait for it.
+  async function readHost() {
     const wanted = order.signed?.target.guest;
     if (!wanted || !session.scopes.includes('read')) {
       plan = null;
+    } else if (knownObstacles(request).map(decodeObstacle).some(isAnotherGuest)) {
+      [guest, plan] = [null, null];
     } else {
       guest = await describe(get, wanted.vmid) ?? null;
       if (context.signal.aborted) return;
@@ -91,7 +96,12 @@ export async function show(place, [nonce], context) {
     freeze = frozen;
     recycled = bin?.guests ?? [];
     next = open.requests.filter(r => r.nonce !== nonce && !r.status?.blocked && r.may_sign.includes(me));
+    follower = followerWarning(request, open.requests);
     draw();
+
+    const stageNow = [guestState(request), request.status?.waits_for, knownObstacles(request).map(o => decodeObstacle(o).field)].join();
+    if (isOpen(request) && stageNow !== stage) askHost();
+    stage = stageNow;
     return accountOf(request).is === 'running' || request.obstacles?.length > 0; // people remove obstacles on the host
   }
 
@@ -124,8 +134,8 @@ export async function show(place, [nonce], context) {
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
         again.said(),
         keep.said(recycled),
-        order.signed && orderFrame(order, { label, seals: !open && seals(request), decided: !open }),
-        first && element('section', { key: 'shutdown' }, orderFrame(first, { label: 'This comes first', decided: !open })),
+        order.signed && orderFrame(order, { label, seals: !open && seals(request), decided: !open, origin: request.origin }),
+        first && element('section', { key: 'shutdown' }, orderFrame(first, { label: 'This comes first', decided: !open, origin: shutdown?.request.origin })),
         open && [
           besides(request, guest, plan, me, deciding && inBin),
           fold(order.signed && detailsFrame(order, 'Also signed'), first && detailsFrame(first, 'Also signed, for the shutdown'),
@@ -169,7 +179,7 @@ export async function show(place, [nonce], context) {
         request.by_agent && `${account.requester} requested it, and wrote the reason.`,
         request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
-      body: warnings(request, guest, plan, approved() || stranded()),
+      body: warnings(request, guest, plan, approved() || stranded(), follower),
     };
   }
 
@@ -286,7 +296,7 @@ export async function show(place, [nonce], context) {
     const isCurrent = problem.status !== undefined && await context.look().then(() => true, () => false);
 
     state.said = textOf(problem, request.name);
-    if (lost && isCurrent) state.said = done() || `${state.said} It is not on record yet. Sending it again is safe.`;
+    if (lost && isCurrent) state.said = done() || `Send it again, which is safe. It is not on record yet. ${state.said}`;
     if (!lost) state.refusal = `Nothing was recorded for you. ${state.said}`;
     if (!lost || done()) state.signature = undefined;
   }
@@ -340,11 +350,12 @@ const waitsFor = ({ status, why }) =>
     : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
-function warnings(request, guest, fresh, signed) {
+function warnings(request, guest, fresh, signed, follower) {
   const { plan } = request, obstacles = knownObstacles(request);
   return warningNote(request, [
     !signed && request.status?.blocked && { title: 'An approval won’t help', more: fullStop(request.status.why) },
     ...objections(request),
+    follower,
     ...planWarnings(fresh ?? plan),
     lastBackupWarning(request),
     ...obstacles.map(o => {
@@ -443,7 +454,7 @@ function approvals(request, me) {
   return [
     approvals.map(a => element('p', { key: a.key }, `${a.person}, `, time(a.at, 'within'), howSigned(a))),
     missing && element('p', { key: 'missing' },
-      may.length === 0 ? `No one can approve it. ${fullStop(why || missing)}`
+      may.length > 0 && request.status?.blocked ? 'None can help.' : may.length === 0 ? `No one can approve it. ${fullStop(why || missing)}`
         : needed - approvals.length === 1 ? `${count}: ${who}.` : `${fullStop(missing)} It needs ${who}.`,
       ' Expires ', time(end), '.'),
   ];
@@ -507,6 +518,7 @@ export function standing(request, order, policy, session) {
   if (request.needed - signed.size <= (role?.off_web ?? 0) - offWeb.size) {
     return { why: 'The missing signature must be made in a terminal, with another key than a passkey.', command };
   }
+  if (request.status?.blocked) return { why: `An approval won’t help: “${orderText(request)}” can’t run.` };
   const { keys, lacks, make } = passkeysOf(policy, local ? request.may_sign : [me]);
   return lacks ? { why: lacks, command, make } : { passkeys: keys };
 }

@@ -368,7 +368,7 @@ export async function show(place, [nonce], context) {
       const problem = /** @type {Failure} */ (thrown);
       if (context.signal.aborted) return;
       const lost = problem.status === 0 || problem.status >= 500;
-      state.said = textOf(problem) + (lost ? ' Try again: it can’t be settled twice.' : '');
+      state.said = (lost ? 'Try again: it can’t be settled twice. ' : '') + textOf(problem);
       if (problem.status !== undefined) await context.look().catch(() => {}); // the view follows the record, and tries again
     }
     state.busy = '';

@@ -31,7 +31,7 @@ export async function show(place, [secret, next], context) {
       // sign-in.
       const known = await context.get('/v1/session').catch(() => null);
       if (known?.by !== 'local') {
-        renew(place, signInText(context, textOf(problem)));
+        renew(place, known ? signedInText(known, textOf(problem)) : signInText(context, textOf(problem)));
         return;
       }
     }
@@ -105,6 +105,10 @@ function signInText(context, problem, other) {
     context.restart(hasView ? location.hash : before);
   }
 }
+
+const signedInText = ({ name }, problem) => element('div', { class: 'column' },
+  element('header', { class: 'head' }, element('h1', {}, `You are signed in as ${name}`), element('p', { class: 'lead' }, problem)),
+  element('p', {}, element('a', { href: '#/' }, 'Back to the start')));
 
 const page = (title, lead, otherwise, act) => [
   element('div', { class: 'column' },

@@ -14,10 +14,10 @@ import { batchOf, batches } from '../order/document.js';
 import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
 import { outcomeRow, section } from '../rows.js';
-import { earlierDecisions, objections } from '../stay.js';
+import { earlierDecisions, followerWarning, objections } from '../stay.js';
 import { dayText, time } from '../time.js';
 import {
-  askerText, comingDay, countText, fullStop, interruptionOf, isOpen, lacksApproval, listText, obstacleOf, targetText,
+  askerText, comingDay, countText, fullStop, interruptionOf, isOpen, lacksApproval, listText, obstacleOf, plain, targetText,
 } from '../words.js';
 import { lacksShutdown, readRequest, standing, usersWarning, warningNote } from './request.js';
 
@@ -39,7 +39,7 @@ export async function show(place, [list], context) {
   /** @type {{busy: string, said: string, signature?: import('../order/signing.js').Signature}} */
   const state = { busy: '', said: '', signature: undefined };
   const answers = decliner(draw, declineAll);
-  let freeze;
+  let freeze, openRequests = [];
   await context.follow(look);
 
   async function look() {
@@ -52,7 +52,7 @@ export async function show(place, [list], context) {
   // readAgain reads the state of the requests that haven't ended, but not their orders.
   async function readAgain() {
     const [{ requests }, frozen] = await Promise.all([get('/v1/requests?state=open&limit=200'), readFreeze(context)]);
-    freeze = frozen;
+    [freeze, openRequests] = [frozen, requests.filter(r => !all.some(({ request }) => request.nonce === r.nonce))];
     await callEach(all.filter(({ request }) => request.status?.phase !== 'ended'), entry =>
       update(entry, requests.find(r => r.nonce === entry.request.nonce)));
   }
@@ -120,8 +120,7 @@ export async function show(place, [list], context) {
     const ofAll = warnings => open.flatMap(({ request }) => warnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const pruned = ofAll(pruneWarnings), addresses = ofAll(addressWarnings);
     const lastBackups = new Set(open.flatMap(({ request }) => lastBackupWarning(request) ?? []).map(w => `${w.title}. ${w.more}`));
-    const first = [...lastBackups, ...open.flatMap(({ request }) =>
-      [...objections(request), ...planWarnings(request.plan)].map(w => `${targetText(request)}: ${w.title}. ${w.more}`))];
+    const first = [...new Set([...lastBackups, ...toldOnce(open.flatMap(({ request }) => warningsOf(request, openRequests)))])];
     const oldest = open.filter(o => ['guest-destroy', 'restore-overwrite'].includes(o.request.class)).map(o => o.request.made_at).sort()[0];
     const refused = all.find(({ request, order }) => isOpen(request) && order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
@@ -143,8 +142,6 @@ export async function show(place, [list], context) {
           element('div', {}, element('h2', {}, 'Don’t approve this'),
             element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
         open.length > 0 && freezeNote(freeze, effectOn(open.map(({ request }) => request))),
-        section(open.length > 0 ? 'No longer part of this' : 'What became of each',
-          others.map(({ request }) => outcomeRow(request, me))),
         first.length > 0 && element('section', { class: 'note look', key: 'first' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Read this first'), first.map(text => element('p', { key: text }, text)))),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
@@ -158,6 +155,8 @@ export async function show(place, [list], context) {
             addresses.map(text => element('p', { key: text }, text)))),
         pruned.length > 0 && element('section', { class: 'note look', key: 'pruned' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Backup jobs delete older backups'), pruned.map(text => element('p', { key: text }, text)))),
+        section(open.length > 0 ? 'No longer part of this' : 'What became of each',
+          others.map(({ request }) => outcomeRow(request, me))),
         lost && element('section', { class: 'note harm', key: 'lost' }, icon('bin'), element('div', {}, element('h2', {}, lost))),
         open.map(frameOf)),
       element('aside', { class: declinable.length > 0 && 'beside', key: 'aside' },
@@ -168,14 +167,10 @@ export async function show(place, [list], context) {
     const day = comingDay(request);
     const frameHasDay = () => order.signed?.set_aside && dayText(new Date(day)) === dayText(new Date(order.signed.not_before));
     const later = day && !frameHasDay();
-    return order.signed && element('section', { key: request.nonce }, orderFrame(order, { withDetails: true }),
+    return order.signed && element('section', { key: request.nonce }, orderFrame(order, { withDetails: true, origin: request.origin }),
       later && element('p', { key: 'runs' }, 'It runs ', time(day, 'on'), ' at the earliest.'),
-      warningNote(request, [
-        ...knownObstacles(request).map(o => obstacleOf(o, request)), uncheckedWarning(request), usersWarning(request),
-        ...earlierDecisions(request), interruptionOf(request),
-        ...request.plan.unknown.filter(gap => !isAboutBackups(gap))
-          .map(({ what, why }) => ({ more: `Not seen: ${what}: ${fullStop(why)}` })),
-      ]));
+      warningNote(request, request.plan.unknown.filter(gap => !isAboutBackups(gap))
+        .map(({ what, why }) => ({ more: `Not seen: ${what}: ${fullStop(why)}` }))));
   }
 
   function decide(open, declinable, refused) {
@@ -230,18 +225,27 @@ export async function show(place, [list], context) {
       if (context.signal.aborted) return;
       const rejected = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
       if (rejected) state.signature = undefined;
-      state.said = textOf(problem, sending?.name) + (state.signature ? ' Sending it again is safe.' : '');
+      state.said = textOf(problem, sending?.name);
       if (sending) {
         state.said = `Your approval stopped at ${targetText(sending)}. ${state.said}`;
         await callEach(open, entry => update(entry)); // one may have ended, or have the approval after all
       }
+      if (state.signature) state.said = `Send it again, which is safe. ${state.said}`;
       if (context.signal.aborted) return;
     }
     state.busy = '';
     draw();
     if (sending) reveal(place.querySelector('.list > li'));
+    reveal(place.querySelector('[role=status]'));
   }
 }
+
+// warningsOf lists the reasons not to sign a request. Each names its target.
+const warningsOf = (request, openRequests) => [
+  ...objections(request), ...knownObstacles(request).map(o => obstacleOf(o, request)), followerWarning(request, openRequests),
+  ...planWarnings(request.plan), uncheckedWarning(request), usersWarning(request), ...earlierDecisions(request), interruptionOf(request),
+].filter(Boolean).map(({ title, more }) =>
+  ({ order: request, text: `${title.includes(targetText(request)) ? '' : `${targetText(request)}: `}${title}. ${plain(more)}` }));
 
 /** @param {Warned} warned */
 const warnedTarget = ({ request, warning: { lacks } }) => targetText(request) + (lacks ? ` (without ${lacks})` : '');

@@ -99,7 +99,7 @@ export async function show(place, [from], context) {
       lacks ? element('p', { key: 'lacks', class: 'after' }, lacks)
         : element('form', { key: 'make', class: 'after', onsubmit: event => { event.preventDefault(); make(); } },
           local && element('label', {}, 'Your name, as the policy has it',
-            element('input', { name: 'person', autocomplete: 'off', maxlength: 64, required: true, oninput: event => {
+            element('input', { name: 'person', autocomplete: 'off', autocapitalize: 'off', maxlength: 64, required: true, oninput: event => {
               state.person = event.target.value.trim();
               draw();
             } })),

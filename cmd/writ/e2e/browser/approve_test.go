@@ -214,6 +214,9 @@ func (w *four) shutDownFirst(t *testing.T) {
 	w.alice.sees("Destroy old-shop?", "This comes first", "(force_stop)")
 	address := get[string](w.alice, `location.hash`)
 
+	w.bob.open("/#/together/" + get[string](w.alice, `fetch('/v1/requests/' + location.hash.split('/')[2]).then(a => a.json()).then(r => r.after)`))
+	w.bob.sees("This shutdown prepares another request: Destroy old-shop")
+
 	// As before the second request is recorded.
 	w.bob.open("/")
 	w.bob.meets(`

@@ -277,7 +277,7 @@ func (p *person) presses(text string) {
 	p.t.Helper()
 	p.settles()
 	p.until("is on the button "+text, `() => {
-		const button = [...document.querySelectorAll('main button:enabled')].find(b => flat(b.innerText).includes(flat(`+quoted(text)+`)))
+		const button = [...document.querySelectorAll(':is(main, dialog) button:enabled')].find(b => flat(b.innerText).includes(flat(`+quoted(text)+`)))
 		button?.focus()
 		return button === document.activeElement
 	}`)

@@ -214,6 +214,7 @@ func (p *person) clicksOnce(text string) {
 		const r = it.getClientRects()[0], x = r.x + r.width / 2, y = r.y + r.height / 2
 		const top = document.elementFromPoint(x, y)
 		if (!top || !(it.contains(top) || top.contains(it))) return false
+		dispatchEvent(new PointerEvent('pointermove')) // the mouse comes from elsewhere, so this is no second tap
 		self.missed = true
 		removeEventListener('click', self.checkAim, true)
 		self.checkAim = event => {

@@ -91,8 +91,7 @@ const missedTaps = `(() => {
 		for (const e of controls) {
 			const r = e.getClientRects()[0], y = r.y + r.height / 2
 			if (y < 0 || y >= innerHeight) continue
-			if (r.right > innerWidth && e.closest('.filters')) reached.add(e) // they scroll sideways
-			else for (const part of [0.1, 0.5, 0.9]) {
+			for (const part of [0.1, 0.5, 0.9]) {
 				const hit = document.elementFromPoint(r.x + r.width * part, y)
 				if (e.contains(hit)) reached.add(e)
 				else if (hit && (barOf(e) || !barOf(hit))) missed.add(nameOf(e) + ' is covered by ' + nameOf(hit))
@@ -125,6 +124,7 @@ func (p *person) taps(text string) {
 	if at.Y < 0 || at.Y > at.Screen {
 		p.t.Fatalf("%q is out of view, at %.0f px", text, at.Y)
 	}
+	get[bool](p, `dispatchEvent(new PointerEvent('pointermove'))`) // the finger comes from elsewhere, so this is no second tap
 	p.do("tap "+text, chromedp.MouseClickXY(at.X, at.Y))
 }
 
@@ -212,7 +212,7 @@ func TestEveryViewWorksOnAPhoneWithLongLists(t *testing.T) {
 		bob.open("/#/ask")
 		bob.fills("Guest", "nonsense")
 		bob.fills("Reason", "OPS-1")
-		get[bool](bob, `(document.querySelector('button.first').scrollIntoView({block: 'end'}), scrollBy(0, -128), true)`)
+		get[bool](bob, `(document.querySelector('button.first').scrollIntoView({block: 'end'}), scrollBy(0, -16), true)`)
 		bob.taps("Send the request")
 		bob.seesInView("No guest is called nonsense")
 

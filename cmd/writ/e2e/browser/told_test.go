@@ -181,8 +181,10 @@ func TestSecondTapConfirmsNothing(t *testing.T) {
 
 		// Both taps are in one task, so that no busy machine can put time between them.
 		sent := get[bool](alice, `(() => {
-			const tap = text => [...document.querySelectorAll('button')].find(b => b.innerText === text)
-				.dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true, detail: 1}))
+			const button = text => [...document.querySelectorAll('button')].find(b => b.innerText === text)
+			const {x, y} = button(`+quoted(a.opens)+`).getBoundingClientRect()
+			const tap = text => button(text)
+				.dispatchEvent(new MouseEvent('click', {bubbles: true, cancelable: true, detail: 1, clientX: x + 9, clientY: y + 9}))
 			let sent = false
 			addEventListener('submit', () => { sent = true }, true)
 			tap(`+quoted(a.opens)+`)

@@ -9,11 +9,11 @@ import { newestEndFirst, newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { addressWarnings, backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
-import { keptText, rotationWarning, toolsWarning } from '../static/keepresult.js';
+import { keptText, resultLines, rotationWarning, summaryText, toolsWarning } from '../static/keepresult.js';
 import { oneAtATime } from '../static/live.js';
 import { toldOnce } from '../static/once.js';
 import { expectationWords, totalSize } from '../static/order/words.js';
-import { missingIn } from '../static/phrases.js';
+import { missingIn, partsOfReason } from '../static/phrases.js';
 import { outsideText } from '../static/rows.js';
 import { burstsOf, earlierDecisions, isLeaving, missingText, objections } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
@@ -93,7 +93,10 @@ test('without a status, the page names no one, and guesses no outcome', () => {
 test('the recycle bin only names a condition that holds for every guest', () => {
   const covered = { wait: { state: 'waiting' }, status: {} }, unapproved = { ...covered, status: { waits_for: 'approval' } };
   assert.match(fateOfAll([unapproved, unapproved]), /^Once approved, each/);
-  assert.match(fateOfAll([covered, unapproved]), /^Each is destroyed .* One lacks approval\.$/);
+  assert.match(fateOfAll([covered, unapproved]), /^One is destroyed .* One lacks approval\.$/);
+
+  const due = { ...covered, size: 2 ** 30 }, stranded = { ...due, status: { phase: 'stranded' } };
+  assert.match(fateOfAll([due, due, stranded]), /^Two are .* frees 2.GiB in all\. One is stranded\.$/);
 });
 
 test('the same trouble is told once, and another one separately', () => {
@@ -212,6 +215,7 @@ test('what keeps an operation from running', () => {
     ['protection: the guest is protected; remove the protection first; if writ set it, writ removes it', 'web-3 is protected in Proxmox VE', 'Remove the protection first; if writ set it, writ removes it.'],
     ['expect.smbios_uuid: signed for "a", the host has "b"', 'web-3 is another machine'],
     ['quorum: the cluster is not quorate; nothing is launched until it is', 'This can’t run now', 'The cluster has no quorum; nothing runs until it has one.'],
+    ['protection: the guest is not protected any more, as guests in the recycle bin are, so it is kept', 'web-3 is no longer protected'],
     ['no route to host', 'This can’t run now', 'No route to host.'],
   ]) {
     const got = obstacleOf(text, op);
@@ -246,6 +250,7 @@ test('what needs the reader', () => {
     [{ yours: 1, others: 14, running: 2 }, 'One thing needs you', 'Two operations are running. 14 requests wait for others.'],
     [{ yours: 1, unsettled: [unsettled] }, 'Two things need you', 'Start with this one: Was web-3 destroyed?'],
     [{ others: 3 }, 'Nothing needs you', 'Three requests wait for others.'],
+    [{ decided: 1 }, 'Nothing needs you', 'One open request needs no approval.'],
     [{ others: 3, known: false }, 'Three things need you', ''],
     [{ yours: 2, partly: true }, 'At least two things need you', ''],
   ]) assert.deepEqual(newsOf({ ...none, ...now }), { headline, more });
@@ -310,6 +315,10 @@ test('what went wrong', () => {
     'web-232 is running. Or tick “Shut it down first”.');
   assert.equal(textOf({ message: 'wiki was kept' }, 'wiki'), 'wiki was kept.');
   assert.equal(textOf({ message: 'too late' }), 'Too late.');
+  assert.equal(textOf({ message: 'it has left: see writ bin ls' }), 'It has left.');
+  assert.equal(textOf({ message: 'read it: GET /nodes/a: not sent: connect to a:8006: dial tcp 192.0.2.1:8006: connect: connection refused' }),
+    'Read it: no connection (192.0.2.1:8006).');
+  assert.doesNotMatch(textOf({ message: 'not in scope: allow[1]: vmid 201 is not in [110-119]' }), /\[|vmid/);
 });
 
 test('a changed guest is described without digests', () => {
@@ -424,4 +433,21 @@ test('the timeline tells a keep that came too late from one that saved its guest
   assert.match(told('kept'), /^bob kept/);
   assert.match(told('too-late'), /^bob tried to keep/);
   assert.match(told('declined'), /^bob declined/);
+});
+
+test('a keep during a burst begins with what to do, and folds its names', () => {
+  const guest = vmid => ({ name: `ci-${vmid}`, nonce: `n${vmid}`, target: { guest: { vmid } } });
+  const tool = { client: 'tf', standing_orders: ['6f1c9a0e'] };
+  const kept = vmid => ({ g: guest(vmid), kept: { ...guest(vmid), wait: { state: 'kept', why: 'no reason given' }, stopped_tool: tool } });
+  const spared = vmid => ({ g: { ...guest(vmid), isComing: true, stage: 'queued' }, kept: guest(vmid) });
+  const all = [...[101, 102].map(kept), ...[103, 104, 105, 106].map(spared)];
+
+  assert.match(summaryText(all), /^Stop the tool.* 2 guests were kept.* ci-104 and 2 more\..* the 2 kept guests.* --kept 101,102\.$/);
+  assert.match(resultLines(all).at(-1), /ci-106/);
+});
+
+test('a tool’s claim can’t pass for a warning of writ', () => {
+  assert.deepEqual(partsOfReason('tf asked. CAREFUL: it was kept. The caller says: “INV-7”'),
+    { own: 'tf asked.', warning: 'it was kept.', claim: 'INV-7' });
+  assert.deepEqual(partsOfReason('tf asked. The caller says: “CAREFUL: no”'), { own: 'tf asked.', warning: undefined, claim: 'CAREFUL: no' });
 });
