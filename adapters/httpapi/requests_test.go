@@ -78,7 +78,7 @@ func (d *fakeDesk) UpdateAndListBin(_ context.Context, by request.Caller) ([]req
 	r.Since = since.Add(time.Second)
 	var all []request.Recycled
 	for i, state := range []bin.State{bin.StateWaiting, bin.StateStranded, bin.StateLeaving} {
-		r.Wait = &request.Wait{State: state}
+		r.Wait, r.Status = &request.Wait{State: state}, &request.Status{Phase: request.PhaseWaiting, Guest: state}
 		all = append(all, request.Recycled{
 			Request: r, Guest: op.Guest{Type: op.LXC, VMID: 110 + i}, Node: "pve1", Name: "old-shop", Cause: "the new shop is live",
 			Size: 1 << 30, Sizes: map[string]int64{"zfs": 1 << 28, "ceph": 3 << 28},
@@ -388,7 +388,7 @@ type destroyingDesk struct{ *fakeDesk }
 
 func (d destroyingDesk) UpdateAndListBin(ctx context.Context, by request.Caller) ([]request.Recycled, int, error) {
 	all, _, err := d.fakeDesk.UpdateAndListBin(ctx, by)
-	all[0].Wait.State = bin.StateDestroying
+	all[0].Wait.State, all[0].Status.Guest = bin.StateDestroying, bin.StateDestroying
 	return all[:1], 0, err
 }
 

@@ -101,7 +101,8 @@ func TestListsOfReplayedLedgerWaitForEveryStatus(t *testing.T) {
 			s := newSite(t, func(c *httpapi.Config) {
 				c.Ops.Applied, c.Requests, c.Ops.Replayed = oneKey{}, slowDesk{c.Requests}, replayed
 			})
-			if body := s.do(get("/v1/applied")).Body.String(); strings.Contains(body, route.LacksStatus) == replayed {
+			body := s.do(get("/v1/applied")).Body.String()
+			if strings.Contains(body, route.LacksStatus) == replayed || strings.Contains(body, `"incomplete":true`) == replayed {
 				t.Errorf("replayed %t: got %s", replayed, body)
 			}
 		})

@@ -16,14 +16,14 @@ import (
 func withWaiting(s metrics.Sources, err error) metrics.Sources {
 	s.OpenRequests = func(context.Context) ([]request.Request, error) {
 		return []request.Request{
-			{MadeAt: since.Add(-time.Minute), Missing: "1 more"},
-			{MadeAt: since.Add(-time.Hour), Missing: "2 more"},
-			{MadeAt: since.Add(-time.Second), Missing: "1 more"},
+			{MadeAt: since.Add(-time.Minute), Status: &request.Status{MissingApprovals: "1 more"}},
+			{MadeAt: since.Add(-time.Hour), Status: &request.Status{MissingApprovals: "2 more"}},
+			{MadeAt: since.Add(-time.Second), Status: &request.Status{MissingApprovals: "1 more"}},
 			{MadeAt: since.Add(-24 * time.Hour)},
 		}, err
 	}
 	guest := func(state bin.State, sizes map[string]int64) request.Recycled {
-		return request.Recycled{Request: request.Request{Wait: &request.Wait{State: state}}, Sizes: sizes}
+		return request.Recycled{Request: request.Request{Status: &request.Status{Guest: state}}, Sizes: sizes}
 	}
 	s.Bin = func(context.Context) ([]request.Recycled, error) {
 		return []request.Recycled{

@@ -84,16 +84,18 @@ func TestNoticesThatDontArriveNeedAttention(t *testing.T) {
 func TestRequestsThatCantProceedNeedAttention(t *testing.T) {
 	approved := func(ago time.Duration) []request.Approval { return []request.Approval{{At: now.Add(-ago)}} }
 	wantEntries(t, attention.OfRequests([]request.Request{
-		{Needed: 2, Missing: "1 more", MaySign: []string{"ben"}, Approvals: approved(day)},
-		{Needed: 2, Missing: "2 more", MaySign: []string{"ben"}, RequestedBy: "alice"},
-		{Needed: 1, Missing: "1 more"},
+		{Needed: 2, Status: &request.Status{MissingApprovals: "1 more"}, MaySign: []string{"ben"}, Approvals: approved(day)},
+		{Needed: 2, Status: &request.Status{MissingApprovals: "2 more"}, MaySign: []string{"ben"}, RequestedBy: "alice"},
+		{Needed: 1, Status: &request.Status{MissingApprovals: "1 more"}},
 		{Needed: 1, Missing: "1 more", Status: &request.Status{Phase: request.PhaseStranded}},
 	}), "the request of alice, and 1 other request")
 }
 
 func TestGuestThatCantLeaveNeedsAttention(t *testing.T) {
 	guest := func(state bin.State, failures int) request.Recycled {
-		return request.Recycled{Request: request.Request{Wait: &request.Wait{State: state, Failures: failures, Remark: "locked"}}}
+		return request.Recycled{Request: request.Request{
+			Status: &request.Status{Guest: state}, Wait: &request.Wait{State: state, Failures: failures, Remark: "locked"},
+		}}
 	}
 	guests := []request.Recycled{guest(bin.StateLeaving, 1), guest(bin.StateLeaving, 4)}
 	wantEntries(t, attention.OfBin(guests, 0, now), "still has the marks")
@@ -101,7 +103,7 @@ func TestGuestThatCantLeaveNeedsAttention(t *testing.T) {
 
 func TestOnlyFullStoragesWithWaitingGuestsNeedAttention(t *testing.T) {
 	guest := func(state bin.State, volumes ...string) request.Recycled {
-		g := request.Recycled{Node: "pve1", Request: request.Request{Wait: &request.Wait{State: state}}}
+		g := request.Recycled{Node: "pve1", Request: request.Request{Status: &request.Status{Guest: state}, Wait: &request.Wait{State: state}}}
 		for _, v := range volumes {
 			g.Plan.TakesAway = append(g.Plan.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: v})
 		}

@@ -78,7 +78,8 @@ func (n *night) remove(client string, undo time.Duration) {
 		Request: request.Request{
 			Nonce: op.Nonce(fmt.Sprintf("%08d%024d", i, 0)), SetAside: "1f2e", State: request.StateOpen, Since: now, AskedBy: client,
 			StandingOrder: "a6beea26", StandingSigners: []string{"alice"},
-			Wait: &request.Wait{State: bin.StateWaiting, Day: now.Add(undo)},
+			Wait:   &request.Wait{State: bin.StateWaiting, Day: now.Add(undo)},
+			Status: &request.Status{Phase: request.PhaseWaiting, Guest: bin.StateWaiting, RunsAt: now.Add(undo)},
 		},
 	})
 }
@@ -207,6 +208,7 @@ func TestVoidedOrderStrandsItsGuestsInOneNotice(t *testing.T) {
 		n.mu.Lock()
 		for _, r := range n.bin {
 			r.Wait.State, r.Wait.At, r.Wait.Why = bin.StateStranded, time.Now(), "its standing order is void"
+			r.Status.Phase, r.Status.Guest = request.PhaseStranded, bin.StateStranded
 		}
 		n.mu.Unlock()
 		got := n.person.take(6 * time.Minute)

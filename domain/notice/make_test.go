@@ -19,6 +19,7 @@ func TestReasonsAreQuoted(t *testing.T) {
 	n := notice.OfRequest(
 		request.Request{
 			Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, RequestedBy: "agent", MaySign: []string{"bob"},
+			Status: &request.Status{Phase: request.PhaseWaiting},
 		},
 		signedop.Document{
 			Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Reason: reason,
@@ -33,6 +34,7 @@ func TestNoticesNameAgents(t *testing.T) {
 	r := request.Request{
 		Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen,
 		RequestedBy: "alice", AskedBy: "claude", ByAgent: true, MaySign: []string{"bob"},
+		Status: &request.Status{Phase: request.PhaseWaiting, Guest: bin.StateWaiting},
 	}
 	n := notice.OfRequest(r, signedop.Document{Class: op.GuestDestroy, Reason: "unused"})
 	r.Since, r.Wait = time.Now(), &request.Wait{State: bin.StateWaiting}
@@ -55,6 +57,28 @@ func TestNoticesOfFailuresSayWhy(t *testing.T) {
 	if n == nil || n.Kind != notice.OpFailed || n.Text != why {
 		t.Errorf("got %+v, want the text %q", n, why)
 	}
+}
+
+// statusFor returns a status that fits a wait, and the approvals that are missing.
+func statusFor(w request.Wait, missing string) *request.Status {
+	s := &request.Status{Phase: request.PhaseWaiting, WaitsFor: request.NeedDay, Guest: w.State, RunsAt: w.Day, Why: w.Why}
+	switch {
+	case w.State == bin.StateLeaving:
+		s.Phase, s.WaitsFor, s.Outcome = request.PhaseEnded, "", request.OutcomeKept
+	case w.State == bin.StateStranded:
+		s.Phase, s.WaitsFor = request.PhaseStranded, ""
+	case w.State == bin.StateDestroying:
+		s.Phase, s.WaitsFor = request.PhaseRunning, ""
+	case missing != "":
+		s.WaitsFor, s.MissingApprovals = request.NeedApproval, missing
+	case w.Why == "no backup":
+		s.WaitsFor = request.NeedBackup
+	case w.State == bin.StateDue && w.Why != "":
+		s.WaitsFor = request.NeedObstacle
+	case w.State == bin.StateDue:
+		s.WaitsFor = request.NeedLaunch
+	}
+	return s
 }
 
 func TestNoticesOfTheRecycleBin(t *testing.T) {
@@ -94,7 +118,7 @@ func TestNoticesOfTheRecycleBin(t *testing.T) {
 		r.Request = request.Request{
 			Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", SetAside: "1f2e", State: request.StateOpen,
 			Since: since, NotBefore: since.Add(time.Hour), RequestedBy: "alice",
-			Wait: &c.wait, Why: c.wait.Why, Missing: c.missing, NoBackup: c.wait.Why == "no backup",
+			Wait: &c.wait, Why: c.wait.Why, Missing: c.missing, NoBackup: c.wait.Why == "no backup", Status: statusFor(c.wait, c.missing),
 		}
 		got := notice.OfRecycled(r, c.now)
 		right := len(got) == len(c.want) && (len(got) == 0 || strings.Contains(got[len(got)-1].Text, r.Why))
@@ -117,7 +141,7 @@ func TestEachSetbackOfAWaitHasItsOwnNotice(t *testing.T) {
 		{State: bin.StateWaiting, Day: day.Add(time.Hour), Cause: bin.MovedByOutage, Why: "writ was down"},
 		{State: bin.StateStranded, Day: day.Add(time.Hour), Cause: bin.StrandedExpired, Why: "its request has expired"},
 	} {
-		n := notice.OfWait(request.Request{Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", Wait: &wait}, doc, day)
+		n := notice.OfWait(request.Request{Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", Wait: &wait, Status: statusFor(wait, "")}, doc, day)
 		if n == nil || ids[n.ID] || !strings.HasPrefix(n.Text, wait.Why+"\nTo keep it: writ decline 7865daa7") {
 			t.Fatalf("%+v: got %+v after %v", wait, n, ids)
 		}
@@ -146,6 +170,7 @@ func TestNoticesOfWhatOthersDestroyed(t *testing.T) {
 
 func TestRequestsWithSimilarNoncesGetDifferentIDs(t *testing.T) {
 	r := request.Request{Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, MaySign: []string{"bob"}, MadeAt: time.Now()}
+	r.Status = &request.Status{Phase: request.PhaseWaiting}
 	later := r
 	later.Nonce, later.MadeAt = "00112233000000000000000000000000", r.MadeAt.Add(time.Minute)
 	if a, b := notice.OfRequest(r, signedop.Document{}), notice.OfRequest(later, signedop.Document{}); a.ID == b.ID {
@@ -158,6 +183,7 @@ func TestNoticeOfAGuestThatIsHeldOnItsWayIntoTheRecycleBin(t *testing.T) {
 	r := request.Recycled{Guest: op.Guest{Type: op.QEMU, VMID: 110}, Name: "old-shop"}
 	r.Nonce, r.SetAside = "7865daa7f1c94e0ab2d35c6e8f901a2b", "1f2e"
 	r.Wait = &request.Wait{State: bin.StateEntering, At: ordered, Why: "it is locked"}
+	r.Status = statusFor(*r.Wait, "")
 	if got := notice.OfRecycled(r, ordered.Add(time.Hour)); len(got) > 0 {
 		t.Errorf("after an hour: got %+v", got)
 	}

@@ -11,6 +11,7 @@ import (
 func TestBatchSaysThatItEmptiesTheRecycleBin(t *testing.T) {
 	d := signedop.Document{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 100}}}
 	r := request.Request{Nonce: "00000001000000000000000000000000", State: request.StateOpen, MaySign: []string{"bob"}}
+	r.Status = &request.Status{Phase: request.PhaseWaiting}
 	usual := OfRequest(r, d)
 	r.AtOnce = true
 	now := OfRequest(r, d)

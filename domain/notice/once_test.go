@@ -24,6 +24,7 @@ func noticesOfRemove(t *testing.T, to notice.Recipient, change func(*request.Req
 	r, d := requestFor(1, "It is old")
 	r.SetAside, d.SetAside, r.MadeAt, r.Since, r.RunsAt = "1f2e", "1f2e", now, now.Add(time.Second), now.Add(14*24*time.Hour)
 	r.Wait = &request.Wait{State: bin.StateWaiting, Day: r.RunsAt}
+	r.Status = statusFor(*r.Wait, "")
 	change(&r)
 	to.Name, to.Target = "phone", target
 	for leader := range 2 {

@@ -15,6 +15,7 @@ func TestReadersOfRequestsAndAlarmsHearWhatNoPersonChose(t *testing.T) {
 	inBin := func(state bin.State) Notice {
 		r := request.Recycled{Guest: guest}
 		r.StandingOrder, r.Since, r.Wait = "order", now, &request.Wait{State: state, Day: now.AddDate(0, 0, 14)}
+		r.Status = &request.Status{Phase: request.PhaseWaiting, Guest: state, RunsAt: r.Wait.Day}
 		return OfRecycled(r, now)[0]
 	}
 	kept := func(cause bin.Cause) *Notice {

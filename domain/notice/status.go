@@ -130,7 +130,7 @@ func OfPastRequest(r request.Request, d signedop.Document) *Notice {
 
 // OfDecline returns the notice that a caller has declined a request; nil if none has.
 func OfDecline(r request.Request, d signedop.Document) *Notice {
-	if s := r.Status; s != nil && s.Outcome == request.OutcomeDeclined {
+	if s := r.OrderStatus(); !s.Incomplete && s.Outcome == request.OutcomeDeclined {
 		return ofEnd(RequestDeclined, r, d, s.EndedAt, IntentText(d)+": the request was declined", s.EndedBy, s.Why)
 	}
 	return nil

@@ -59,10 +59,11 @@ func TestPlainRewordsTimesButNotNames(t *testing.T) {
 func TestOnlyLapsedRequestsGetNoticeOfExpiry(t *testing.T) {
 	r, d := requestFor(1, "old")
 	r.State, r.SetAside, r.EndedAt = request.StateWithdrawn, r.Nonce, r.MadeAt.Add(24*time.Hour)
+	r.Status = &request.Status{Phase: request.PhaseEnded, Outcome: request.OutcomeExpired}
 	if n := notice.OfExpiry(r, d); n == nil || n.Title != "Destroy web-1: the request expired" {
 		t.Errorf("without a first approval: got %+v", n)
 	}
-	if r.EndedBy = "ben"; notice.OfExpiry(r, d) != nil {
+	if r.Status.Outcome = request.OutcomeDeclined; notice.OfExpiry(r, d) != nil {
 		t.Error("a declined request counts as expired")
 	}
 	doubted := r

@@ -28,7 +28,7 @@ func requestFor(n int, reason string) (request.Request, signedop.Document) {
 	d.Expect.Name = fmt.Sprint("web-", n)
 	return request.Request{
 		Nonce: op.Nonce(fmt.Sprintf("%08d%024d", n, 0)), State: request.StateOpen,
-		RequestedBy: "ben", AskedBy: "ben@pve", MaySign: []string{"bob"},
+		RequestedBy: "ben", AskedBy: "ben@pve", MaySign: []string{"bob"}, Status: &request.Status{Phase: request.PhaseWaiting},
 	}, d
 }
 
@@ -95,6 +95,7 @@ func TestNoticesUseEverydayWords(t *testing.T) {
 	r.Plan.Obstacles = op.Obstacles{{Text: recorded}}
 	stranded := r
 	stranded.Wait = &request.Wait{State: bin.StateStranded, Why: recorded}
+	stranded.Status = statusFor(*stranded.Wait, "")
 	all := append(notice.OfRecycled(request.Recycled{Request: stranded}, time.Now()),
 		*notice.OfWait(stranded, d, time.Now()), notice.OfSuspension(errors.New(recorded), time.Now()))
 	for _, about := range class.All() {

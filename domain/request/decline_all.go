@@ -144,7 +144,7 @@ func (s *sweep) countEnded(requests []op.Nonce) {
 // finishDeclined ends the wait of the declined order's volume, if it has one, and returns that order.
 func (s *sweep) finishDeclined(ctx context.Context, epoch uint64) Request {
 	r := s.declined
-	if r.Wait == nil || r.Status == nil || s.by.RecordOnly {
+	if r.Wait == nil || r.OrderStatus().Incomplete || s.by.RecordOnly {
 		return r
 	}
 

@@ -83,7 +83,7 @@ func (d *Desk) keep(ctx context.Context, s *sweep, guest op.Guest) (Request, err
 
 // isDestroyedSince reports whether another op has destroyed an order's guest, and no guest has taken its place. The order may be nil.
 func (d *Desk) isDestroyedSince(ctx context.Context, order *Status) bool {
-	if order == nil || d.opThatDestroyedGuest(ctx, order.Target, order.OrderedAt) == "" {
+	if order == nil || order.Incomplete || d.opThatDestroyedGuest(ctx, order.Target, order.OrderedAt) == "" {
 		return false
 	}
 

@@ -14,54 +14,8 @@ import (
 // Programs read them, and this file computes them. State only says what the request's own stream records, or is about to:
 // "withdrawn" covers a keep, a decline and more. Texts for people go by Status.
 
-// OrderStatus returns the status by which readers decide. If a stream can't be read, there is no status, and it
-// estimates one from the other fields. The estimate knows no freeze, halt or clone, so it may name a day too early.
-func (r Request) OrderStatus() Status {
-	if r.Status != nil {
-		return *r.Status
-	}
-	wait := cmp.Or(r.Wait, new(Wait))
-	s := Status{Phase: PhaseEnded, Guest: wait.State, RunsAt: cmp.Or(r.RunsAt, wait.Day, r.NotBefore), EndedBy: r.EndedBy, Why: r.Why}
-	switch {
-	case s.GuestKept():
-		s.Outcome = OutcomeKept
-	case s.Guest == bin.StateStranded:
-		s.Phase = PhaseStranded
-	case r.State == StateSubmitted, s.Guest == bin.StateDestroying:
-		s.Phase = PhaseRunning
-	case r.State == StateExpired, r.lackedFirstApproval():
-		s.Outcome = OutcomeExpired
-	case r.State == StateWithdrawn && r.EndedBy != "":
-		s.Outcome = OutcomeDeclined
-	case r.State == StateWithdrawn:
-		s.Outcome = OutcomeCanceled
-	default:
-		s.Phase, s.WaitsFor, s.MissingApprovals = PhaseWaiting, r.estimateNeed(s.Guest), r.Missing
-	}
-	return s
-}
-
-func (r Request) estimateNeed(guest bin.State) Need {
-	switch {
-	case r.Missing != "":
-		return NeedApproval
-	case r.NoBackup:
-		return NeedBackup
-	case guest == bin.StateEntering || guest == bin.StateWaiting:
-		return NeedDay
-	case guest == bin.StateDue && r.Why != "":
-		return NeedObstacle
-	}
-	return NeedLaunch
-}
-
-// lackedFirstApproval estimates whether the service has ended a request whose guest would only have waited after an approval.
-func (r Request) lackedFirstApproval() bool {
-	endedByService := r.State == StateWithdrawn && r.EndedBy == ""
-	neverWaited := r.SetAside != "" && r.Since.IsZero() && r.Wait == nil
-	unanswered := len(r.Approvals) == 0 && r.StandingOrder == "" && r.EndedAt.Sub(r.MadeAt) >= firstApprovalTimeout
-	return endedByService && neverWaited && unanswered
-}
+// OrderStatus returns the status by which readers decide. Only a request that the desk hasn't made lacks one.
+func (r Request) OrderStatus() Status { return *cmp.Or(r.Status, &Status{Incomplete: true}) }
 
 // HasLapsed reports whether a request has ended because its time ran out, even if that has stranded or kept its guest.
 func (r Request) HasLapsed() bool {

@@ -159,7 +159,7 @@ type Approval struct {
 
 // A Request is a request's present state.
 type Request struct {
-	// Status is that of the whole order; nil while one of its streams can't be read.
+	// Status is that of the whole order. It is marked as incomplete while one of its streams can't be read.
 	Status *Status
 
 	Nonce       op.Nonce

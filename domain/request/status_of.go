@@ -58,6 +58,18 @@ func StatusOf(in Streams, p *gate.Policy, now time.Time) Status {
 	return s
 }
 
+// markIncomplete takes back what a status can't know without all streams. An op that can't be read looks like none, so its order
+// would seem to be waiting, or its guest to have vanished.
+func (s *Status) markIncomplete(in *Streams) {
+	s.Incomplete, s.WillRun = true, false
+
+	wasReleased := in.Request.State == StateSubmitted || (s.Guest == bin.StateDestroying && s.ReplacedBy == "")
+	if in.Op.State == op.Absent && wasReleased {
+		s.Phase, s.Outcome, s.EndedAt, s.EndedBy, s.Why = PhaseRunning, "", time.Time{}, "", ""
+		s.WaitsFor, s.MissingApprovals, s.Remedy = "", "", ""
+	}
+}
+
 // settlers returns the people who signed a resolution, which may be nil.
 func settlers(r *op.Resolved) (people []string) {
 	if r == nil {

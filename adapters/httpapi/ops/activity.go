@@ -223,6 +223,11 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		return row != nil && row.Status == nil
 	})
 	out.Body.Incomplete = append(a.gapsOf(lag, &in.Filter, lacksStatus), out.Body.Incomplete...)
+	for _, item := range out.Body.Items {
+		if row := cmp.Or(item.Op, item.Order); row != nil {
+			row.ensureStatus()
+		}
+	}
 	if !noChanges {
 		out.Body.Incomplete = append(out.Body.Incomplete, a.changesElsewhere(q.From)...)
 	}

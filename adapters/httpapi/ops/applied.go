@@ -52,7 +52,7 @@ type SpentNonce struct {
 	Since   time.Time `json:"since,omitzero" doc:"The time of the operation's newest event."`
 	Corrupt string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 
-	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. It is marked as incomplete if it can't be read in time."`
 }
 
 type appliedListOutput struct{ Body AppliedList }
@@ -118,7 +118,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		}
 		out.Body.Nonces = append(out.Body.Nonces, SpentNonce{
 			Nonce: string(e.Nonce), Applied: e.Applied(), State: stateName(e.State), OpID: e.OpID, Attempt: e.Attempt,
-			Since: e.At.UTC(), Corrupt: e.Corrupt, Status: s,
+			Since: e.At.UTC(), Corrupt: e.Corrupt, Status: cmp.Or(s, partialStatus(e.Nonce, stateName(e.State), "", e.At.UTC())),
 		})
 	}
 

@@ -47,7 +47,7 @@ type Op struct {
 	Events      []Event   `json:"events" doc:"What happened, in order." nullable:"false"`
 	Omitted     int       `json:"events_omitted,omitzero" doc:"How many older events are not shown."`
 
-	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. It is marked as incomplete if a part can't be read."`
 }
 
 // A Target is what an op acts on.
@@ -193,6 +193,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	if s := body.Status; s != nil && s.MayHaveRun {
 		body.Detail = request.MayHaveRunDetail
 	}
+	body.Status = cmp.Or(body.Status, partialStatus(n, body.State, body.Effect, body.Since))
 	return &opOutput{Body: body}, nil
 }
 

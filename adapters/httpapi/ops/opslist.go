@@ -124,7 +124,7 @@ type OpItem struct {
 	Corrupt       string   `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 	Values        []string `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
 
-	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read in time."`
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. It is marked as incomplete if it can't be read in time."`
 
 	// Only GET /v1/activity sets these, with the parameter orders.
 	Changed  time.Time       `json:"changed,omitzero" doc:"When the newest attempt began, or the operation was voided or settled, unless that is when it began."`
@@ -179,6 +179,9 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 
 	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: in.isCurrent(page.Lag), Ops: a.itemsOf(ctx, page.Ops)}}
 	out.Body.Incomplete = a.gapsOf(page.Lag, &in.Filter, slices.ContainsFunc(out.Body.Ops, func(o OpItem) bool { return o.Status == nil }))
+	for i := range out.Body.Ops {
+		out.Body.Ops[i].ensureStatus()
+	}
 	if page.Next != nil {
 		out.Body.Next = a.pagePrefix() + page.Next.String()
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
@@ -61,6 +62,29 @@ func (a *api) statusesOf(ctx context.Context, nonces ...op.Nonce) []*request.Sta
 	}
 	reading.Wait()
 	return all
+}
+
+// partialStatus returns what an op's state says about an order whose status can't be read. The state doesn't show why an op was voided.
+func partialStatus(n op.Nonce, state, effect string, since time.Time) *request.Status {
+	s := &request.Status{Nonce: n, Incomplete: true, Phase: request.PhaseEnded, EndedAt: since}
+	switch state {
+	case op.StateSucceeded.String():
+		s.Outcome = request.OutcomeSucceeded
+	case op.StateFailed.String():
+		s.Outcome, s.Effect = request.OutcomeFailed, op.Effect(effect)
+	case op.StateVoided.String():
+	default:
+		s.Phase, s.EndedAt = request.PhaseRunning, time.Time{}
+	}
+	return s
+}
+
+// ensureStatus gives a row a partial status if it has none. Call it after gapsOf.
+func (o *OpItem) ensureStatus() {
+	if o.Status == nil {
+		o.Status = partialStatus(op.Nonce(o.Nonce), o.State, o.Effect, o.Since)
+		o.Status.RequestedBy = o.RequestedBy
+	}
 }
 
 // itemsOf converts the rows of a page.

@@ -100,7 +100,7 @@ type RecycledGuest struct {
 
 	Standing *UnderStanding `json:"standing,omitempty" doc:"Set if the guest was removed under a standing order with undo. It then needs no approval."`
 
-	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. It is marked as incomplete if a part can't be read."`
 
 	Origin ops.RequestOrigin `json:"origin,omitzero" doc:"Where the request came from."`
 }

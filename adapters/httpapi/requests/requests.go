@@ -97,7 +97,7 @@ type OpRequest struct {
 
 	Op *RequestedOp `json:"op,omitempty" doc:"The state of the operation, once the request is submitted. Omitted in lists."`
 
-	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. Omitted if it can't be read."`
+	Status *request.Status `json:"status,omitempty" doc:"The status of the whole order. It is marked as incomplete if a part can't be read."`
 
 	GuestEntering    bool `json:"guest_entering,omitzero" doc:"The guest of guest_in_bin is only on its way into the recycle bin, and may still be running."`
 	UnknownRequester bool `json:"unknown_requester,omitzero" doc:"The role demands a second person, but the requester's login matches no one in the policy. So the requester's own approval would count."`

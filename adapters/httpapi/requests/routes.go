@@ -348,7 +348,7 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 		out.Body.Requests = append(out.Body.Requests, requestItem(&page.Requests[i]))
 	}
 
-	if slices.ContainsFunc(page.Requests, func(r request.Request) bool { return r.Status == nil }) {
+	if slices.ContainsFunc(page.Requests, func(r request.Request) bool { return r.OrderStatus().Incomplete }) {
 		out.Body.Incomplete = append(out.Body.Incomplete, route.LacksStatus)
 	}
 	if page.Damaged > 0 {

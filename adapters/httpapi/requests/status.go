@@ -1,35 +1,16 @@
 package requests
 
 import (
-	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/op"
+	"cmp"
+
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// Clients decide by an order's status. An answer has none if a stream can't be read, so this file then estimates it from the other fields.
+// statusOf returns the status in an answer. An older service sends none if a stream can't be read.
+func statusOf(s *request.Status) request.Status { return *cmp.Or(s, &request.Status{Incomplete: true}) }
 
 // OrderStatus returns the status of the request's order.
-func (r *OpRequest) OrderStatus() request.Status {
-	s := statusOf(request.Request{
-		Status: r.Status, State: request.State(r.State), RunsAt: r.RunsAt, NotBefore: r.NotBefore,
-		Missing: r.Missing, EndedBy: r.EndedBy, Why: r.Why,
-	}, r.Wait)
-	switch {
-	case r.Status != nil || r.Op == nil || s.IsOver():
-	case r.Op.Problem != nil:
-		s.Phase, s.Outcome = request.PhaseEnded, request.OutcomeFailed
-	case r.Op.Answer != nil && r.Op.Answer.State == op.StateSucceeded.String():
-		s.Phase, s.Outcome = request.PhaseEnded, request.OutcomeSucceeded
-	}
-	return s
-}
-
-func statusOf(r request.Request, w *GuestWait) request.Status {
-	if w != nil {
-		r.Wait = &request.Wait{State: bin.State(w.State), Day: w.Day}
-	}
-	return r.OrderStatus()
-}
+func (r *OpRequest) OrderStatus() request.Status { return statusOf(r.Status) }
 
 // IsWaiting reports whether the request's order can still run, and hasn't begun.
 func (r *OpRequest) IsWaiting() bool { return r.OrderStatus().Phase == request.PhaseWaiting }
@@ -61,9 +42,7 @@ func (r *OpRequest) Word() string {
 
 // OrderStatus returns the status of the guest's order.
 func (g *RecycledGuest) OrderStatus() request.Status {
-	s := statusOf(request.Request{
-		Status: g.Status, State: request.State(g.State), RunsAt: g.DestroyedAt, Missing: g.Missing, NoBackup: g.NoBackup, Why: g.Why,
-	}, &g.Wait)
+	s := statusOf(g.Status)
 	if g.OutcomeUnknown { // a standby only reports it here
 		s.WaitsFor = request.NeedSettlement
 	}

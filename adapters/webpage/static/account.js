@@ -13,7 +13,7 @@ import {
  * @typedef {{
  *   class?: string, target?: any, name?: string, requested_by?: string, submitted_by?: string, approved_by?: string[],
  *   standing_order?: string, phase?: string, waits_for?: string, outcome?: string, effect?: string, why?: string, failure?: Failure,
- *   ended_at?: string, ended_by?: string, settled_by?: string[], may_have_run?: boolean, guest?: string,
+ *   ended_at?: string, ended_by?: string, settled_by?: string[], may_have_run?: boolean, guest?: string, incomplete?: boolean,
  * }} Status
  * @typedef {{status?: Status} & Record<string, any>} Order an operation or a request, alone or in a list
  * @typedef {{class: string | undefined, target: any, name: string | undefined, params?: any, title?: string}} Subject
@@ -69,31 +69,18 @@ export function accountOf(order) {
 }
 
 /**
- * statusOf returns an order's status. While the service can't read that, the state of the operation or request says a little.
+ * statusOf returns an order's status, unless that isn't about the order itself.
  * @param {Order} order
  * @returns {Status}
  */
-function statusOf({ status, state, effect, outcome, corrupt, detail, why, since, ended_at: end, requested_by: requester }) {
-  const unknown = { phase: 'running', waits_for: 'settlement' };
-  if (corrupt) return { ...unknown, requested_by: requester };
+function statusOf({ status, state, corrupt, why, ended_at: end, requested_by: requester }) {
+  if (corrupt || !status) return { phase: 'running', waits_for: 'settlement', requested_by: requester };
 
   // A request expires a moment before its status ends. And after its end, another writ can use its nonce.
   const isOver = state === 'withdrawn' || state === 'expired';
-  const goesOn = status?.phase === 'waiting' || status?.phase === 'running' || status?.outcome === 'succeeded';
-  if (status && !(isOver && goesOn)) return status;
-
-  /** @type {Record<string, Status>} */
-  const byState = {
-    open: { phase: 'waiting' },
-    submitted: unknown,
-    withdrawn: { phase: 'ended', ended_at: end, why },
-    expired: { phase: 'ended', outcome: 'expired', ended_at: end },
-    started: { phase: 'running', waits_for: 'launch' },
-    succeeded: { phase: 'ended', outcome: 'succeeded', ended_at: since },
-    failed: { phase: 'ended', outcome: 'failed', ended_at: since, effect, why: detail },
-    voided: { phase: 'ended', ended_at: since },
-  };
-  return { ...byState[state] ?? (outcome === 'unknown' ? unknown : { phase: 'running' }), requested_by: requester };
+  const goesOn = status.phase === 'waiting' || status.phase === 'running' || status.outcome === 'succeeded';
+  if (!isOver || !goesOn) return status;
+  return { phase: 'ended', ended_at: end, requested_by: requester, ...state === 'expired' ? { outcome: 'expired' } : { why } };
 }
 
 /** @type {Record<string, {word: string, news: string}>} These speak of the request: another one can still destroy the target. */
@@ -118,7 +105,8 @@ const recycling = {
  * kindOf returns a status in one word. That is its outcome or phase, or else unknown, blocked or too-late.
  * @param {Status} status
  */
-function kindOf({ phase = 'ended', outcome, effect, failure, ended_by: by, waits_for: need, may_have_run: mayHaveRun }) {
+function kindOf({ phase = 'ended', outcome, effect, failure, ended_by: by, waits_for: need, may_have_run: mayHaveRun, incomplete }) {
+  if (incomplete && phase === 'running') return 'unknown';
   if (mayHaveRun || need === 'settlement' || effect === 'unknown') return 'unknown';
   if (outcome === 'failed' && failure?.recalled) return 'ended';
   if (outcome === 'failed' && failure?.differed) return 'blocked';

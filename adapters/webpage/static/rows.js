@@ -121,7 +121,8 @@ export function unknownRow(o) {
 
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({
-  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(accountOf(o).headline, o),
+  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running',
+  title: named(accountOf({ ...o, status: { phase: 'running', waits_for: o.state === 'started' ? 'launch' : 'task' } }).headline, o),
   about: whyInFlight(o),
   small: ['Since ', time(o.since, 'clock')],
 });

@@ -23,11 +23,11 @@ import {
 
 /**
  * missingText counts the approvals without which the guest isn't destroyed on its day.
- * @param {{status?: object, missing?: string, signed: number, needed: number}} request
+ * @param {{status?: object, signed: number, needed: number}} request
  */
-export function missingText({ status, missing, signed, needed }) {
+export function missingText({ status, signed, needed }) {
   const n = Math.max(needed - signed, 1); // enough people can have signed with keys that don't suffice
-  return lacksApproval({ status, missing }) ? `${n}\u00a0approval${n === 1 ? '' : 's'} missing` : '';
+  return lacksApproval({ status }) ? `${n}\u00a0approval${n === 1 ? '' : 's'} missing` : '';
 }
 
 // isLeaving reports whether the guest is being kept or destroyed.

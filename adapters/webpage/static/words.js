@@ -205,8 +205,8 @@ const holds = { unfreeze: 'Not during the freeze', resume: 'Not while writ is ha
 export const comingDay = ({ status }) =>
   status?.phase === 'waiting' && !holdText({ status }) && Date.parse(status.runs_at) > Date.now() && status.runs_at;
 
-// missingApprovals says which approvals an order lacks now. The status is only missing while a record can't be read.
-export const missingApprovals = ({ status, missing }) => status ? status.missing_approvals : missing;
+// missingApprovals says which approvals an order lacks now.
+export const missingApprovals = ({ status }) => status?.missing_approvals;
 
 // lacksApproval reports whether an order needs another approval, perhaps because a key expires before its day.
 export const lacksApproval = order => order.status?.waits_for === 'approval' || Boolean(missingApprovals(order));

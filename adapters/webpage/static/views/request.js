@@ -450,7 +450,7 @@ const howSigned = a => a.off_web ? ', in a terminal' : ', with a passkey';
 function approvals(request, me) {
   const { approvals, may_sign: may, needed, why, expires_at: end } = request, missing = missingApprovals(request);
   const who = signersText(may.includes(me) ? ['you', ...may.filter(person => person !== me)] : may, needed - approvals.length);
-  const count = missingText({ missing, needed, signed: approvals.length });
+  const count = missingText({ status: request.status, needed, signed: approvals.length });
   return [
     approvals.map(a => element('p', { key: a.key }, `${a.person}, `, time(a.at, 'within'), howSigned(a))),
     missing && element('p', { key: 'missing' },

@@ -59,7 +59,7 @@ func TestWhatApproversRead(t *testing.T) {
 			call, _ := h.Order.Params.ParseCall()
 			unseen[string(h.Order.Class)], unseen[string(call.Topic)] = false, false
 			n := notice.OfRequest(request.Request{
-				Nonce: h.Made.Nonce, State: h.State, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Origin: h.Made.Origin,
+				Status: r.Status, Nonce: h.Made.Nonce, State: h.State, RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, Origin: h.Made.Origin,
 				Plan: h.Made.Plan, MaySign: r.MaySign, Needed: r.Needed, ExpiresAt: r.ExpiresAt,
 			}, h.Order)
 			text := fmt.Sprintf("%s: %s %s\n\n== Terminal\n%s\n== Notice\n%s\n%s\n\n== Page\n%s\n",

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -72,6 +73,7 @@ func TestApproveRejectsInconsistentRequests(t *testing.T) {
 				r := requests.OpRequest{
 					Nonce: string(order.Nonce), State: "open", RequestedBy: "alice", AskedBy: "alice", MadeAt: now, ExpiresAt: order.ExpiresAt,
 					Document: encode(t, order), Plan: &shown, Needed: 2, Approvals: []requests.Approval{}, MaySign: []string{"bob"},
+					Status: &request.Status{Phase: request.PhaseWaiting},
 				}
 				x.spoil(&r)
 				var handedIn atomic.Int32
@@ -173,6 +175,6 @@ func requestOf(t *testing.T, n, after op.Nonce) requests.OpRequest {
 	shown := ops.PlanOf(plan)
 	return requests.OpRequest{
 		Nonce: string(n), State: "open", Document: document, Plan: &shown,
-		After: string(after), Needed: 2, Approvals: []requests.Approval{},
+		After: string(after), Needed: 2, Approvals: []requests.Approval{}, Status: &request.Status{Phase: request.PhaseWaiting},
 	}
 }

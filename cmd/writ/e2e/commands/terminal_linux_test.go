@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -32,7 +33,7 @@ func TestApproveFollowsOperationOnTerminal(t *testing.T) {
 	order.ExpiresAt = order.NotBefore.Add(time.Hour)
 	r := requests.OpRequest{
 		Nonce: string(order.Nonce), State: "open", Class: string(order.Class), Document: encode(t, order),
-		Needed: 1, MaySign: []string{"bob"}, Approvals: []requests.Approval{},
+		Needed: 1, MaySign: []string{"bob"}, Approvals: []requests.Approval{}, Status: &request.Status{Phase: request.PhaseWaiting},
 	}
 	asked := 0
 	service := serviceThat(t, func(_ int, w http.ResponseWriter, req *http.Request) {
@@ -41,10 +42,11 @@ func TestApproveFollowsOperationOnTerminal(t *testing.T) {
 			say(w, http.StatusOK, httpapi.PolicySummary{Keys: []httpapi.PolicyKey{{Fingerprint: fingerprint, Counts: true}}})
 			return
 		case req.Method == http.MethodPost:
-			r.State = "submitted"
+			r.State, r.Status.Phase = "submitted", request.PhaseRunning
 		case r.State == "submitted":
 			if asked++; asked == 2 {
 				r.Op = &requests.RequestedOp{Answer: &ops.Answer{Outcome: "succeeded", Detail: "the guest is gone"}}
+				r.Status.Phase, r.Status.Outcome = request.PhaseEnded, request.OutcomeSucceeded
 			}
 		}
 		say(w, http.StatusOK, r)

@@ -122,7 +122,7 @@ func (l look) requests(ctx context.Context) ([]attention.Entry, error) {
 func (l look) unfinishedOrders(ctx context.Context, open []request.Request) (all []attention.Order, _ error) {
 	s, listed := l.service, make(map[op.Nonce]bool)
 	for i := range open {
-		if r := &open[i]; r.Status != nil {
+		if r := &open[i]; !r.Status.Incomplete {
 			all, listed[r.Nonce] = append(all, attention.Order{Status: *r.Status, AskedBy: r.AskedBy}), true
 		}
 	}

@@ -144,7 +144,9 @@ func TestStatusChecksProtectionOfFullBinOnceAMinute(t *testing.T) {
 		s.remove()
 		guests, _, err := s.service.Desk.ListBin(s.tb.Context(), request.Caller{Name: "status", ReadsAll: true})
 		s.must(err)
-		stranded := request.Recycled{Request: request.Request{Wait: &keeper.Wait{State: bin.StateStranded}}}
+		stranded := request.Recycled{Request: request.Request{
+			Status: &request.Status{Phase: request.PhaseStranded, Guest: bin.StateStranded}, Wait: &keeper.Wait{State: bin.StateStranded},
+		}}
 		guests = append(guests, slices.Repeat([]request.Recycled{stranded}, 299)...)
 		began := time.Now()
 		checkAfter := func(d time.Duration) {

@@ -83,10 +83,10 @@ test('each outcome of an order has its words', () => {
   assert.equal(questionText(destroy), 'Was web-3 destroyed?');
 });
 
-test('without a status, the page names no one, and guesses no outcome', () => {
-  for (const [state, word] of [['succeeded', 'Destroyed'], ['voided', 'Ended'], ['submitted', 'Unknown'], ['task-running', 'Running']]) {
-    const account = accountOf({ ...vm, class: 'guest-destroy', state, ended_by: 'eve', detail: 'why not' });
-    assert.deepEqual([account.word, account.summary], [word, '']);
+test('without a whole status, the page names no one, and guesses no outcome', () => {
+  for (const status of [undefined, { phase: 'running', incomplete: true }]) {
+    const account = accountOf({ ...vm, class: 'guest-destroy', state: 'succeeded', ended_by: 'eve', detail: 'why not', status });
+    assert.deepEqual([account.word, account.summary], ['Unknown', '']);
   }
 });
 
@@ -196,8 +196,8 @@ test('a story only has the signatures and tasks that are on record', () => {
 
 test('guests in the recycle bin', () => {
   for (const [guest, missing, leaving] of [
-    [{ wait: { state: 'waiting' }, missing: '2 more people must sign', signed: 1, needed: 3 }, '2\u00a0approvals missing', false],
-    [{ wait: { state: 'waiting' }, missing: 'one must sign in a terminal', signed: 2, needed: 2 }, '1\u00a0approval missing', false],
+    [{ wait: { state: 'waiting' }, status: { missing_approvals: '2 more people must sign' }, signed: 1, needed: 3 }, '2\u00a0approvals missing', false],
+    [{ wait: { state: 'waiting' }, status: { missing_approvals: 'one must sign in a terminal' }, signed: 2, needed: 2 }, '1\u00a0approval missing', false],
     [{ wait: { state: 'due' }, signed: 2, needed: 2 }, '', false],
     [{ wait: { state: 'stranded' }, state: 'withdrawn', signed: 2, needed: 2 }, '', false],
     [{ wait: { state: 'destroying' }, state: 'open', signed: 2, needed: 2 }, '', true],

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -23,6 +24,24 @@ var (
 	web1  = ops.TargetOf(op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}})
 	nonce = "7865daa7f1c94e0ab2d35c6e8f901a2b"
 )
+
+// statusIn returns a status that fits the state of an approved order's guest.
+func statusIn(state, why string) *request.Status {
+	s := &request.Status{Phase: request.PhaseWaiting, WaitsFor: request.NeedDay, Guest: bin.State(state), RunsAt: day, Why: why}
+	switch {
+	case s.GuestKept():
+		s.Phase, s.WaitsFor, s.Outcome = request.PhaseEnded, "", request.OutcomeKept
+	case s.Guest == bin.StateStranded:
+		s.Phase, s.WaitsFor = request.PhaseStranded, ""
+	case s.Guest == bin.StateDestroying:
+		s.Phase, s.WaitsFor = request.PhaseRunning, request.NeedTask
+	case s.Guest == bin.StateDue && why != "":
+		s.WaitsFor = request.NeedObstacle
+	case s.Guest == bin.StateDue:
+		s.WaitsFor = request.NeedLaunch
+	}
+	return s
+}
 
 // The request is open in all of them, so only the recorded state tells them apart.
 func TestBinShowsRecordedState(t *testing.T) {
@@ -38,7 +57,7 @@ func TestBinShowsRecordedState(t *testing.T) {
 		var text strings.Builder
 		binText(&text, requests.RecycledList{
 			Guests: []requests.RecycledGuest{
-				{State: "open", Target: web1, DestroyedAt: day, Wait: requests.GuestWait{State: c.state}, Why: c.why},
+				{State: "open", Target: web1, DestroyedAt: day, Wait: requests.GuestWait{State: c.state}, Why: c.why, Status: statusIn(c.state, c.why)},
 			},
 			Storages: []requests.StorageSpace{{Storage: "ceph", Size: 3 << 30}},
 		})
@@ -51,6 +70,7 @@ func TestBinShowsRecordedState(t *testing.T) {
 
 func TestGuestWithUnknownOutcomeIsNotCalledDestroyed(t *testing.T) {
 	guests := []requests.RecycledGuest{{Target: web1, Name: "web-1", Wait: requests.GuestWait{State: "destroying"}, OutcomeUnknown: true}}
+	guests[0].Status = statusIn("destroying", "")
 	var text strings.Builder
 	binText(&text, requests.RecycledList{Guests: guests})
 	(&status{Bin: guests}).binText(&text)
@@ -120,7 +140,8 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 		},
 		{requests.GuestWait{State: "waiting"}, 8, "^waiting: "},
 	} {
-		out, code := keepAt(t, map[string]any{"POST /v1/bin/qemu/100/keep": requests.OpRequest{Target: web1, Wait: &c.wait}})
+		answer := requests.OpRequest{Target: web1, Wait: &c.wait, Status: statusIn(c.wait.State, c.wait.Why)}
+		out, code := keepAt(t, map[string]any{"POST /v1/bin/qemu/100/keep": answer})
 		if code != c.code || !regexp.MustCompile(c.says).MatchString(out) {
 			t.Errorf("%+v: got %d and %q, want %d and %q", c.wait, code, out, c.code, c.says)
 		}
@@ -142,14 +163,15 @@ func TestKeepSaysNotSafeIfServiceIsTooOld(t *testing.T) {
 func TestApproverReadsTheRealDay(t *testing.T) {
 	r := requests.OpRequest{
 		State: "open", SetAside: nonce, Target: web1, NotBefore: day,
-		RunsAt: day.Add(24 * time.Hour), Wait: &requests.GuestWait{State: "waiting"},
+		RunsAt: day.Add(24 * time.Hour), Wait: &requests.GuestWait{State: "waiting"}, Status: statusIn("waiting", ""),
 	}
+	r.Status.RunsAt = r.RunsAt
 	var text strings.Builder
 	if signersText(&text, &r); !strings.Contains(text.String(), "on 2027-01-07 09:00 UTC at the earliest") {
 		t.Errorf("got %q, want the day after not_before", text.String())
 	}
 	text.Reset()
-	r.Wait.State = "stranded"
+	r.Wait.State, r.Status = "stranded", statusIn("stranded", "")
 	if signersText(&text, &r); strings.Contains(text.String(), "2027") || !strings.Contains(text.String(), "stranded") {
 		t.Errorf("got %q, want no day for a stranded guest", text.String())
 	}
@@ -157,7 +179,9 @@ func TestApproverReadsTheRealDay(t *testing.T) {
 
 func TestApproveNamesTheWayOutOfAStrandedOrder(t *testing.T) {
 	var text strings.Builder
-	approvedText(&text, &requests.OpRequest{State: "open", Why: "keep it", Wait: &requests.GuestWait{State: "stranded", Why: "keep it"}})
+	approvedText(&text, &requests.OpRequest{
+		State: "open", Why: "keep it", Wait: &requests.GuestWait{State: "stranded", Why: "keep it"}, Status: statusIn("stranded", "keep it"),
+	})
 	if got := text.String(); !strings.HasPrefix(got, "signed: ") || !strings.Contains(got, "stranded: keep it") {
 		t.Errorf("got %q", got)
 	}

@@ -35,9 +35,11 @@ func TestNoReaderPromisesADayForAHeldGuest(t *testing.T) {
 	}
 }
 
-func TestAnswerWithoutStatusStillShowsMissingApprovals(t *testing.T) {
+func TestAnswerWithIncompleteStatusStillShowsMissingApprovals(t *testing.T) {
 	var shown strings.Builder
-	signersText(&shown, &requests.OpRequest{State: "open", Missing: "1 more"})
+	signersText(&shown, &requests.OpRequest{
+		State: "open", Status: &request.Status{Phase: request.PhaseWaiting, MissingApprovals: "1 more", Incomplete: true},
+	})
 	if !strings.Contains(shown.String(), "missing   1 more") {
 		t.Errorf("got %q", shown.String())
 	}

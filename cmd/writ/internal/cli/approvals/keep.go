@@ -177,7 +177,7 @@ const voidAdvice = "A signed writ file can still destroy it: to prevent that, ru
 
 // onlyDeclined reports whether a keep found that its guest didn't wait. Such a keep bars no signed writ.
 func onlyDeclined(r *requests.OpRequest) bool {
-	return r.Wait == nil && r.Status != nil && r.Status.Outcome != request.OutcomeKept
+	return r.Wait == nil && !r.OrderStatus().Incomplete && r.Status.Outcome != request.OutcomeKept
 }
 
 // keptText says what became of a guest that was kept for a reason.

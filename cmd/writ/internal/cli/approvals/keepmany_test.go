@@ -29,7 +29,7 @@ func morningRoutes() map[string]any {
 		g.Name, g.Target = fmt.Sprint("web-", i), ops.TargetOf(op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100 + i}})
 		list.Guests = append(list.Guests, g)
 		routes[fmt.Sprintf("POST /v1/bin/qemu/%d/keep", 100+i)] = requests.OpRequest{
-			Target: g.Target, Wait: &requests.GuestWait{State: "kept", Why: request.NoReason},
+			Target: g.Target, Wait: &requests.GuestWait{State: "kept", Why: request.NoReason}, Status: statusIn("kept", ""),
 		}
 	}
 	routes["GET /v1/bin"] = list
@@ -80,7 +80,9 @@ func TestKeepOfSeveralNamesTheMistake(t *testing.T) {
 
 func TestKeepGoesOnAfterFailure(t *testing.T) {
 	routes := morningRoutes()
-	routes["POST /v1/bin/qemu/101/keep"] = requests.OpRequest{Target: web1, Wait: &requests.GuestWait{State: "leaving"}}
+	routes["POST /v1/bin/qemu/101/keep"] = requests.OpRequest{
+		Target: web1, Wait: &requests.GuestWait{State: "leaving"}, Status: statusIn("leaving", ""),
+	}
 	delete(routes, "POST /v1/bin/qemu/102/keep")
 	out, code := keepWith(t, routes, "--removed-by", "terraform")
 	if code != console.ExitTryAgain || keptIn(out) != "100 104" || !strings.Contains(out, "\nqemu 102: ") ||

@@ -107,7 +107,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 func stateColumn(r *requests.OpRequest, now time.Time) string {
 	state, s := r.Word(), r.OrderStatus()
 	switch left := r.ExpiresAt.Sub(now).Round(time.Minute); {
-	case state == string(request.StateSubmitted) && r.Status != nil:
+	case state == string(request.StateSubmitted) && !s.Incomplete:
 		return state + ", " + s.Word()
 	case r.Wait != nil && s.Guest != bin.StateWaiting && state != kept && state != string(s.Guest):
 		return state + ", " + string(s.Guest)

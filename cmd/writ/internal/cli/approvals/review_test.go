@@ -29,7 +29,7 @@ func TestApproverReadsDecisionFirst(t *testing.T) {
 	} {
 		plan := ops.PlanOf(op.Plan{Class: op.GuestDestroy, Target: target, TakesAway: lost, Remains: c.remains})
 		v := review{
-			said: requests.OpRequest{State: "open", Plan: &plan, MaySign: []string{"bob"}},
+			said: requests.OpRequest{State: "open", Plan: &plan, MaySign: []string{"bob"}, Status: statusIn("", "")},
 			lost: op.Plan{TakesAway: lost},
 			order: signedop.Document{
 				Nonce: op.Nonce(strings.Repeat("6f1c9a0e", 4)), Class: op.GuestDestroy, Target: target, RequestedBy: "alice",

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func TestStatusShowsUnreadableListsAsUnknown(t *testing.T) {
@@ -112,6 +113,7 @@ func TestTerminalMarksRequestsWithoutUndo(t *testing.T) {
 	for _, noUndo := range []bool{true, false} {
 		r := requests.OpRequest{
 			Nonce: strings.Repeat("a", 32), State: "open", NoUndo: noUndo, MaySign: []string{"ben"}, ExpiresAt: time.Now(),
+			Status: statusIn("", ""),
 		}
 		var inStatus, inList, inRequest strings.Builder
 		(&status{ToApprove: []requests.OpRequest{r}}).text(&inStatus)
@@ -137,12 +139,13 @@ func TestStatusFitsOneScreen(t *testing.T) {
 		r := requests.OpRequest{
 			Nonce: "6f1c9a0e5d", Class: "snapshot-rollback", Target: target,
 			Name: name, RequestedBy: "terraform@pve!production", Missing: "1 more",
+			Status: &request.Status{Phase: request.PhaseWaiting, WaitsFor: request.NeedApproval, MissingApprovals: "1 more"},
 		}
 		mine := r
 		mine.MaySign = []string{"ben"}
 		s.addRequests([]requests.OpRequest{r, mine})
 		s.Bin = append(s.Bin, requests.RecycledGuest{
-			Target: target, Name: name, DestroyedAt: time.Now(), Missing: "1 more", NoBackup: true,
+			Target: target, Name: name, DestroyedAt: time.Now(), Missing: "1 more", NoBackup: true, Status: r.Status,
 		})
 	}
 	var screen writtest.Screen

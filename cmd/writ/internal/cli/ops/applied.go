@@ -196,7 +196,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		state := n.State
 		if n.Corrupt != "" {
 			state = "corrupt"
-		} else if n.Status != nil {
+		} else if n.Status != nil && !n.Status.Incomplete {
 			state = n.Status.Word() + unclearEffect(n.Status.Effect) + apiclient.DoubtText(n.Status)
 		}
 

@@ -74,7 +74,7 @@ func opText(w io.Writer, o ops.Op) {
 		}
 	}
 	row("id", o.NonceShort)
-	if o.Status != nil && o.Status.Word() != o.State {
+	if o.Status != nil && !o.Status.Incomplete && o.Status.Word() != o.State {
 		row("status", apiclient.StatusText(o.Status))
 	}
 	if o.Status != nil {
