@@ -105,7 +105,7 @@ async function route() {
     frame(partOf[name] ?? name);
     if (tries === 0) arrive(first, scroll, select);
     if (!problem) {
-      if (known) returnToPlace(visit, place, signal);
+      if (known && !place.querySelector('.tell')) returnToPlace(visit, place, signal);
       shown = { visit, place, typed };
       return;
     }

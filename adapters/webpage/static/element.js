@@ -51,7 +51,7 @@ export function renew(place, ...children) {
   const focused = document.activeElement === document.body ? busyButton : document.activeElement;
   const hadFocus = place.contains(focused);
   const before = new Map(messagesIn(place).map(message => [message, message.textContent]));
-  const anchor = pressed.button?.closest('.rows .keep'), top = anchor?.getBoundingClientRect().top;
+  const anchor = pressed.button?.closest('.rows .keep'), top = anchor?.getBoundingClientRect().top ?? 0;
   renewChildren(place, nodes(children));
   if (anchor?.isConnected) scrollBy(0, anchor.getBoundingClientRect().top - top); // it stays under the finger
 

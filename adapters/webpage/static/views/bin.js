@@ -202,7 +202,7 @@ export function fateOfAll(waiting) {
 
   function fate(some) {
     const one = some.length === 1, size = some.every(g => g.size > 0) ? some.reduce((n, g) => n + g.size, 0) : 0;
-    const subject = some.length === waiting.length ? `${one ? 'it' : 'each'} is` : count(some, 'is', 'are each').toLowerCase();
+    const subject = some.length === waiting.length ? `${one ? 'it' : 'each'} is` : countText(some.length, 'is', 'are each').toLowerCase();
     return `${subject} destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}`;
   }
 
