@@ -72,7 +72,7 @@ func partialStatus(n op.Nonce, state, effect string, since time.Time) *request.S
 		s.Outcome = request.OutcomeSucceeded
 	case op.StateFailed.String():
 		s.Outcome, s.Effect = request.OutcomeFailed, op.Effect(effect)
-	case op.StateVoided.String():
+	case op.StateVoided.String(), op.Absent.String():
 	default:
 		s.Phase, s.EndedAt = request.PhaseRunning, time.Time{}
 	}
@@ -84,6 +84,9 @@ func (o *OpItem) ensureStatus() {
 	if o.Status == nil {
 		o.Status = partialStatus(op.Nonce(o.Nonce), o.State, o.Effect, o.Since)
 		o.Status.RequestedBy = o.RequestedBy
+		if o.Outcome == string(status.Waiting) {
+			o.Status.Phase = request.PhaseWaiting
+		}
 	}
 }
 
