@@ -3,6 +3,8 @@ package status
 import (
 	"context"
 
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
@@ -15,6 +17,30 @@ func indexKeep(view *projections.Changes, r *row, at []byte) {
 	if r.SetAside != "" && (r.VoidedBy != "" || op.SaysKept(r.Message)) {
 		view.Set(byKeep+string(r.SetAside), at)
 	}
+}
+
+// followLateKeep adds a person's keep to an order that the service had voided before, such as that of a stranded guest.
+func followLateKeep(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+	var kept bin.Kept
+	if isKeep := e.Type == bin.TypeKept && op.Unmarshal(e.Data, &kept) == nil; !isKeep || !bin.IsCaller(kept.By) {
+		return nil
+	}
+
+	at, found, err := view.Get(ctx, byNonce+string(kept.Request))
+	if err != nil || !found {
+		return err
+	}
+	r, err := readRow(ctx, view, rows+string(at))
+	if err != nil || r.state() != Voided || r.VoidedBy != "" {
+		return err
+	}
+
+	before := r.Changed
+	r.Changed = kept.At
+	r.involve(kept.By)
+	view.SetValue(rows+string(at), &r)
+	indexChange(view, &r, sortKey(at), before)
+	return nil
 }
 
 // omits reports whether a query with KeepsOnce leaves out a row, because it selects the other row of the same keep, or because

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
@@ -146,7 +147,9 @@ func (View) Format() int { return format }
 
 // Filter implements [projections.Projection].
 func (View) Filter() eventstore.Filter {
-	others := []string{request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream, client.StreamPrefix, gateStreams}
+	others := []string{
+		request.StreamPrefix, standing.Register, gate.PolicyStream, leftover.ClearedStream, client.StreamPrefix, gateStreams, bin.StreamPrefix,
+	}
 	return eventstore.Filter{StreamPrefixes: append(projections.OpStreams().StreamPrefixes, others...)}
 }
 
@@ -172,6 +175,9 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e projections.
 	}
 	if strings.HasPrefix(string(e.Stream), gateStreams) {
 		return recordLateCall(ctx, view, e.Recorded)
+	}
+	if strings.HasPrefix(string(e.Stream), bin.StreamPrefix) {
+		return followLateKeep(ctx, view, e.Recorded)
 	}
 	return followOp(ctx, view, e)
 }

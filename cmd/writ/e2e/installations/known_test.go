@@ -80,7 +80,7 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"heir of a kept guest isn't kept", "1 back-up:0 remove:1 keep:1 reuse:0 restore:0 request:6"},
 		{"heir of an unread guest isn't kept", "1 back-up:0 remove:4 host-fails:0 keep:4 restore:0 repair:0 wait:3 keep:4 reuse:0 request:6"},
 		{"restore leaves another installation's guest", "1 back-up:0 remove:0 neighbour:0 restore:0 wait:0"},
-		{"kept stays the outcome", "1 back-up:0 remove:4 restore:0 host-fails:0 keep:4 back-up:0 repair:0 wait:0 reuse:0 restore:0"},
+		{"kept becomes vanished while leaving", "1 back-up:0 remove:4 restore:0 host-fails:0 keep:4 back-up:0 repair:0 wait:0 reuse:0 restore:0"},
 		{"late comparison leaves it, too", "1 back-up:0 remove:0 neighbour:0 host-fails:0 restore:0 repair:0 wait:2"},
 		{"lost: destroy from the recycle bin", "1 sign:0 remove:0 back-up:0 wait:3 restore:0 wait:3"},
 		{

@@ -280,8 +280,9 @@ func (w *world) isQuiet() bool { return w.actedAt.Before(w.predictedAt) }
 func (w *world) judgeChange(g *guest, before, now orderStatus) {
 	onHost, _ := w.Sim.Guest(g.VMID)
 	exists := onHost.Instance == g.Instance
+	cameTooLate := before.Guest == "leaving" && now.wasOnce(before.Outcome)
 	switch {
-	case before.Outcome != "" && before.Outcome != "failed" && now.Outcome != before.Outcome:
+	case before.Outcome != "" && before.Outcome != "failed" && now.Outcome != before.Outcome && !cameTooLate:
 		w.breach("law 6, outcome", "an order of %s has changed from %s to %s", g, before, now)
 	case now.Outcome == "succeeded" && exists, now.WillRun && precedes(g.goneAt, time.Now().Add(-noticing)) && w.calm > noticing:
 		w.breach("law 6, outcome", "the host disagrees with %s about %s", now, g)
