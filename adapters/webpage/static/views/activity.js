@@ -238,12 +238,12 @@ function opRow(o) {
   const account = accountOf(o), { headline, by, quote, why, requester, submitter, authority, settlers } = account;
   const cause = causeOf(o), who = cause?.who || requester, reason = o.reason ?? cause?.reason;
   const others = [
-    who !== requester && requester && `through ${requester}`, submitter && `submitted by ${submitter}`, authority,
-    settlers && `settled by ${settlers}`, cause && element('a', { href: cause.href }, 'Read the request'),
+    submitter && `submitted by ${submitter}`, authority, settlers && `settled by ${settlers}`,
+    cause && element('a', { href: cause.href }, 'Read the request'),
   ];
   return {
     key: o.nonce ?? o.op_id, at: o.changed ?? o.began, is: account,
-    who: by ? [by, element('small', {}, account.decision.slice(by.length + 1)), who && element('small', {}, `${who} had requested it`)]
+    who: by ? [by, element('small', {}, account.decision.slice(by.length + 1))]
       : [who, others.filter(Boolean).map(text => element('small', {}, text))],
     what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(headline, o)),
       element('small', {}, vmidOf(o.name, o.target.guest), why || quote || (!by && reason && `“${reason}”`)),
@@ -258,7 +258,7 @@ function orderRow(o) {
   return {
     ...opRow(o),
     what: [element(role ? 'a' : 'b', { class: 'what', href: role && `#/request/${o.nonce}` }, named(headline, o)),
-      element('small', {}, vmidOf(o.name, o.target.guest), o.reason && `“${o.reason}”`), account.why && element('small', {}, account.why)],
+      element('small', {}, vmidOf(o.name, o.target.guest), o.reason && `“${o.reason}” `, account.why)],
   };
 }
 

@@ -52,7 +52,7 @@ func TestListsShowTheirRowsOnTheFirstScreen(t *testing.T) {
 	alice.goes("#/ops")
 	alice.sees("build-runner-107 was put into the recycle bin")
 	alice.seesOnFirstScreen(1280, 860, "tbody tr:not(.day)", 8)
-	if filters := get[int](alice, `document.querySelectorAll('.filters a').length`); filters != 5 {
+	if filters := get[int](alice, `document.querySelectorAll('.filters a').length`); filters != 6 {
 		t.Errorf("Activity has %d filters", filters)
 	}
 	alice.looks("activity")
