@@ -166,8 +166,8 @@ func wantOneRequestWithUndo(t *testing.T, c client.Client, tokenFile string) {
 	t.Helper()
 	status, err := c.Status(t.Context())
 	must(t, err)
-	if len(status.Attention) > 0 {
-		t.Errorf("got %+v, want nothing that needs attention", status.Attention)
+	if all := status.Attention; len(all) != 1 || all[0].Kind != "advice" || !strings.Contains(all[0].Text, "another guest") {
+		t.Errorf("got %+v, want only the advice about the call that meant another guest", all)
 	}
 	at := []string{"--url", c.URL, "--token-file", tokenFile}
 	if bin := mustRun(t, append([]string{"bin", "--json"}, at...)...); strings.Count(bin, "\n") != 1 || !strings.Contains(bin, "old-shop") {
