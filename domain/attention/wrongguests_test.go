@@ -12,9 +12,9 @@ import (
 
 func TestCallsForOtherGuestsAreAdviceForADay(t *testing.T) {
 	now := time.Date(2027, 1, 3, 12, 0, 0, 0, time.UTC)
-	refusal := func(name string, vmid int, hoursAgo time.Duration) client.Refused {
+	refusal := func(name string, vmid, hoursAgo int) client.Refused {
 		return client.Refused{
-			Header: client.Header{Client: name, At: now.Add(-hoursAgo * time.Hour)},
+			Header: client.Header{Client: name, At: now.Add(-time.Duration(hoursAgo) * time.Hour)},
 			Intent: op.Intent{Class: op.GuestStop, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}},
 		}
 	}

@@ -80,7 +80,7 @@ func readToEnd(ctx context.Context, read func(context.Context) (Reply, error)) (
 
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
-	detach := context.AfterFunc(lifetime, cancel)
+	detach := context.AfterFunc(lifetime, cancel) //nolint:contextcheck // it replaces the caller's cancellation
 	defer detach()
 	return read(ctx)
 }

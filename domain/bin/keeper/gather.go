@@ -65,15 +65,8 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 		}
 	}
 
-	l.MarkedAt = g.MarkedAt
-	if l.MarkedAt.IsZero() && g.Order.SetAside != "" {
-		stay, err := a.LoadStay(ctx, a.request.Document())
-		if err != nil {
-			return err
-		}
-		if stay.SetAside != nil {
-			l.MarkedAt = stay.SetAside.At
-		}
+	if l.MarkedAt, err = a.markedAt(ctx); err != nil {
+		return err
 	}
 
 	emptiesBin := g.State == bin.StateDue && g.Order.AtOnce
@@ -101,6 +94,19 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 		return err
 	}
 	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
+}
+
+// markedAt returns when the guest got its marks; zero if it has none. The stay's stream has that before the guest's.
+func (a *advance) markedAt(ctx context.Context) (time.Time, error) {
+	if g := a.guest; !g.MarkedAt.IsZero() || g.Order.SetAside == "" {
+		return g.MarkedAt, nil
+	}
+
+	stay, err := a.LoadStay(ctx, a.request.Document())
+	if err != nil || stay.SetAside == nil {
+		return time.Time{}, err
+	}
+	return stay.SetAside.At, nil
 }
 
 // gatherShutdown finds out whether the guest's shutdown has succeeded.
