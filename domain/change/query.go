@@ -121,7 +121,8 @@ func (c *Change) contains(lower string) bool {
 			}
 		}
 	}
-	return BeginsID(c.ID, lower) || slices.ContainsFunc(texts, func(text string) bool { return Mentions(text, lower) })
+	isID := BeginsID(c.ID, lower) || BeginsID(strings.ToLower(c.Task), lower)
+	return isID || slices.ContainsFunc(texts, func(text string) bool { return Mentions(text, lower) })
 }
 
 // A Position is a place in the record: before an entry, or at the end. Later places have larger positions.

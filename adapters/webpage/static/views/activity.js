@@ -262,11 +262,11 @@ function orderRow(o) {
   };
 }
 
-const refusalRow = ({ position, at, caller, claimed = {}, detail, count }) => ({
+const refusalRow = ({ position, at, caller, claimed, detail, count }) => ({
   key: `refusal ${position}`, at, is: { word: 'Refused', sign: 'shield', colour: 'quiet' }, who: caller,
   what: [
     element('b', { class: 'what' }, count ? `${countText(count, 'more writ was', 'more writs were')} refused` : 'A writ was refused'),
-    claimed.target && element('small', {}, `Its sender claimed: ${claimed.class} of ${claimed.target}`),
+    claimed?.target && element('small', {}, `Its sender claimed: ${claimed.class} of ${claimed.target}`),
     detail && element('small', {}, fullStop(detail)),
   ],
 });

@@ -64,7 +64,7 @@ func TestOutcomesDifferAtAGlance(t *testing.T) {
 	if len(seen) != 15 {
 		t.Errorf("five outcomes have %d different signs, colours and words: %v", len(seen), seen)
 	}
-	for _, c := range [][2]string{{"Trouble 2", "cache-2 may have been destroyed"}, {"Not done 2", "payments-db was spared"}} {
+	for _, c := range [][2]string{{"Trouble 2", "cache-2 may have been destroyed"}, {"Not done", "payments-db was spared"}} {
 		alice.clicks(c[0])
 		alice.until("sees "+c[1]+" and one other",
 			`() => document.querySelectorAll('tbody tr:not(.day)').length === 2 && read().includes(`+quoted(c[1])+`)`)

@@ -195,7 +195,7 @@ func TestActivityAgreesWithItsCountsAndFollowsRenames(t *testing.T) {
 	bob.sees("for “old-name”", "new-name was destroyed")
 	bob.seesNo("old-name was kept")
 
-	for _, filter := range []string{"done", "blocked,refused,withdrawn"} {
+	for _, filter := range []string{"done", "guest-destroy"} {
 		bob.open("/#/ops//" + filter)
 		bob.sees("operations in 30 days")
 		count := get[string](bob, `document.querySelector('.filters [aria-current] small').innerText`)
