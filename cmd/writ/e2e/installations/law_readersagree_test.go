@@ -280,7 +280,7 @@ func (w *world) isQuiet() bool { return w.actedAt.Before(w.predictedAt) }
 func (w *world) judgeChange(g *guest, before, now orderStatus) {
 	onHost, _ := w.Sim.Guest(g.VMID)
 	exists := onHost.Instance == g.Instance
-	cameTooLate := before.Guest == "leaving" && now.wasOnce(before.Outcome)
+	cameTooLate := before.Outcome == "kept" && before.Guest == "leaving" && now.Outcome == "vanished" && now.EndedBy == before.EndedBy
 	switch {
 	case before.Outcome != "" && before.Outcome != "failed" && now.Outcome != before.Outcome && !cameTooLate:
 		w.breach("law 6, outcome", "an order of %s has changed from %s to %s", g, before, now)
