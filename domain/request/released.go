@@ -157,3 +157,6 @@ func (r *Request) addEnd(end Event, approved bool) {
 		r.Why = "its document expired before enough people had signed"
 	}
 }
+
+// ShownWord is [Status.Word]. Released programs call it.
+func (s Status) ShownWord() string { return s.Word() }
