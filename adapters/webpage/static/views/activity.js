@@ -258,7 +258,7 @@ function orderRow(o) {
   return {
     ...opRow(o),
     what: [element(role ? 'a' : 'b', { class: 'what', href: role && `#/request/${o.nonce}` }, named(headline, o)),
-      element('small', {}, vmidOf(o.name, o.target.guest), o.reason && `“${o.reason}” `, account.why)],
+      element('small', {}, vmidOf(o.name, o.target.guest), o.reason && `“${o.reason}” `, phase === 'ended' && account.why)],
   };
 }
 
