@@ -46,7 +46,7 @@ func (d *Desk) renewableOn(ctx context.Context, client string, vmid int) ([]sign
 }
 
 // SuspendedByKeep returns all orders that would cover a guest if people hadn't kept it. It includes the orders for a client's own guests,
-// and if the host doesn't answer, those for any pool, name or tag.
+// and if its wait has no facts on record, those for any pool, name or tag.
 func (d *Desk) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop.StandingOrder, error) {
 	vmid := guest.Guest.VMID
 	orders, err := d.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return !d.liftsKeepOf(ctx, o, vmid) })
@@ -58,7 +58,9 @@ func (d *Desk) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop
 		return orders, err
 	}
 
-	facts := d.factsBriefly(ctx, guest)
+	// From the record, because the caller's next keep must not wait for the host.
+	kept, _ := bin.Load(ctx, d.cfg.Store, bin.StreamOf(guest))
+	facts := kept.Facts()
 	isForOthers := func(o signedop.StandingOrder) bool {
 		o.Only.Own, o.Only.OwnSnapshots = false, false // only the client's record shows that
 		inScope := gate.InStandingScope(o, signedop.Document{Class: op.GuestDestroy, Target: guest}, nil, facts)

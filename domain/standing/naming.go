@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// factsTimeout limits a read of the host that only makes an answer more exact. A tool or a person is waiting for that answer.
+// factsTimeout limits a read of the host that only makes an answer more exact. A tool is waiting for that answer.
 const factsTimeout = 2 * time.Second
 
 func (h History) hasClass(c op.Class) bool {
