@@ -77,8 +77,13 @@ func editOrder(ctx context.Context, view *projections.Changes, n op.Nonce, p eve
 	}
 
 	r, at, err := takeOrder(ctx, view, n)
-	if edit(&r); err != nil || r.WithoutOp == "" {
+	if err != nil {
 		return err
+	}
+
+	edit(&r)
+	if r.WithoutOp == "" {
+		return nil
 	}
 
 	if at == "" {

@@ -79,7 +79,7 @@ func partialStatus(n op.Nonce, state, effect string, since time.Time) *request.S
 	return s
 }
 
-// ensureStatus gives a row a partial status if it has none. Call it after gapsOf.
+// ensureStatus sets a partial status on a row that has none. Call it after gapsOf.
 func (o *OpItem) ensureStatus() {
 	if o.Status == nil {
 		o.Status = partialStatus(op.Nonce(o.Nonce), o.State, o.Effect, o.Since)
