@@ -56,15 +56,15 @@ func (r *Recycled) measure() {
 const usesBinTimeout = time.Second
 
 // UsesBin reports whether the policy puts guests into the recycle bin, or some are there.
-func (d *Desk) UsesBin(ctx context.Context) bool {
-	if p, err := d.policy(ctx); err == nil && p.Document().HasUndo() {
+func (rd *Reader) UsesBin(ctx context.Context) bool {
+	if p, err := rd.policy(ctx); err == nil && p.Document().HasUndo() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, usesBinTimeout)
 	defer cancel()
-	streams, _ := d.cfg.Views.Guests(ctx) // the page works without the recycle bin
+	streams, _ := rd.cfg.Views.Guests(ctx) // the page works without the recycle bin
 	return slices.ContainsFunc(streams, func(stream string) bool {
-		g, err := d.keeper.Load(ctx, stream)
+		g, err := rd.guests.Load(ctx, stream)
 		return err == nil && g.InBin()
 	})
 }
@@ -86,27 +86,27 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) (all []Recycled,
 }
 
 // ListBin is UpdateAndListBin without the update. It only reads the ledger.
-func (d *Desk) ListBin(ctx context.Context, by Caller) (all []Recycled, unreadable int, _ error) {
-	return d.listBin(ctx, by, func(_ context.Context, g bin.Guest) bin.Guest { return g })
+func (rd *Reader) ListBin(ctx context.Context, by Caller) (all []Recycled, unreadable int, _ error) {
+	return rd.listBin(ctx, by, func(_ context.Context, g bin.Guest) bin.Guest { return g })
 }
 
 // listBin lists the recycle bin. It first passes each guest that is being destroyed through update.
-func (d *Desk) listBin(
+func (rd *Reader) listBin(
 	ctx context.Context, by Caller, update func(context.Context, bin.Guest) bin.Guest,
 ) (all []Recycled, unreadable int, _ error) {
-	streams, err := d.cfg.Views.Guests(ctx)
+	streams, err := rd.cfg.Views.Guests(ctx)
 	if err != nil {
 		return nil, 0, unavailable("the guests that wait can't be listed yet: %v", err)
 	}
 
 	for _, stream := range streams {
 		var h History
-		g, err := bin.Load(ctx, d.cfg.Store, stream)
+		g, err := bin.Load(ctx, rd.cfg.Store, stream)
 		if err == nil && g.State == bin.StateDestroying {
 			g = update(ctx, g)
 		}
 		if err == nil && g.InBin() {
-			h, err = Load(ctx, d.cfg.Store, g.Request)
+			h, err = Load(ctx, rd.cfg.Store, g.Request)
 		}
 		switch {
 		case isCorrupt(err):
@@ -119,14 +119,14 @@ func (d *Desk) listBin(
 		}
 
 		r := Recycled{
-			Request: d.showWith(ctx, h, &g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
+			Request: rd.showWith(ctx, h, &g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
 			RemovedBy: g.RemovedBy,
 		}
 		r.Node, r.Why = r.Wait.Node, r.Wait.Why
 		if r.Status != nil && r.Status.IsHeld() {
 			r.Why = cmp.Or(r.Why, r.Status.Why)
 		}
-		if risk := d.keeper.BackupRisk(ctx, g, h.Made.Plan); risk != "" {
+		if risk := rd.guests.BackupRisk(ctx, g, h.Made.Plan); risk != "" {
 			r.Why = strings.TrimPrefix(r.Why+"; "+risk, "; ")
 		}
 		r.measure()

@@ -98,22 +98,22 @@ func (d *Desk) updateCache(h History) {
 
 // cacheIfMissing caches an open request. The previous leader may have recorded it after this one had read
 // the open requests, and then it would never expire.
-func (d *Desk) cacheIfMissing(h History) {
-	term := d.cfg.Engine.Leadership()
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (rd *Reader) cacheIfMissing(h History) {
+	term := rd.cfg.Findings.Leadership()
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
 	n := h.Made.Nonce
-	cacheIsCurrent := d.cache != nil && term.Leads && term.Epoch == d.epoch
-	if cacheIsCurrent && h.State == StateOpen && d.cache[n] == nil {
-		d.cache[n] = newCacheEntry(h)
+	cacheIsCurrent := rd.cache != nil && term.Leads && term.Epoch == rd.epoch
+	if cacheIsCurrent && h.State == StateOpen && rd.cache[n] == nil {
+		rd.cache[n] = newCacheEntry(h)
 	}
 }
 
 // cachedRequest returns a request's cache entry; zero if there is none.
-func (d *Desk) cachedRequest(n op.Nonce) cacheEntry {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if entry := d.cache[n]; entry != nil {
+func (rd *Reader) cachedRequest(n op.Nonce) cacheEntry {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	if entry := rd.cache[n]; entry != nil {
 		return *entry
 	}
 	return cacheEntry{}

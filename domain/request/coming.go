@@ -33,17 +33,17 @@ type Coming struct {
 
 // ListComing returns the coming removals that a caller may see, oldest first. Call it before the recycle bin is listed: a removal only
 // moves towards the bin, so it is then in one list at least. With an error, it returns those that it has found.
-func (d *Desk) ListComing(ctx context.Context, by Caller) (all []Coming, _ error) {
-	nonces, failed := d.unfinishedRemovals(ctx)
+func (rd *Reader) ListComing(ctx context.Context, by Caller) (all []Coming, _ error) {
+	nonces, failed := rd.unfinishedRemovals(ctx)
 	if len(nonces) == 0 {
 		return nil, failed
 	}
 
-	p, err := d.policy(ctx)
+	p, err := rd.policy(ctx)
 	hasUndo := err != nil || p.Document().HasUndo()
 
 	for _, n := range nonces {
-		in, err := d.loadOrder(ctx, by, n)
+		in, err := rd.loadOrder(ctx, by, n)
 		switch {
 		case isCorrupt(err): // such an order can't run
 			continue
@@ -53,7 +53,7 @@ func (d *Desk) ListComing(ctx context.Context, by Caller) (all []Coming, _ error
 			continue
 		}
 
-		if s := StatusOf(in, nil, d.cfg.Clock.Now()); s.Class == op.GuestDestroy && !s.IsOver() {
+		if s := StatusOf(in, nil, rd.cfg.Clock.Now()); s.Class == op.GuestDestroy && !s.IsOver() {
 			all = append(all, in.coming(s, hasUndo))
 		}
 	}
@@ -65,16 +65,16 @@ func (d *Desk) ListComing(ctx context.Context, by Caller) (all []Coming, _ error
 // unfinishedRemovals lists at least the unfinished orders for guests, except those with which guests are in the recycle bin.
 //
 // A call becomes a request or an op, and a request becomes an op. The stages are read in that order, so that no order slips through.
-func (d *Desk) unfinishedRemovals(ctx context.Context) ([]op.Nonce, error) {
+func (rd *Reader) unfinishedRemovals(ctx context.Context) ([]op.Nonce, error) {
 	ctx, cancel := context.WithTimeout(ctx, unfinishedTimeout)
 	defer cancel()
 
 	isGuest := func(t op.Target) bool { return t.Guest != nil }
-	calls, callsErr := d.cfg.Views.UnfinishedOn(ctx, isGuest)
-	requests, requestsErr := d.cfg.Views.Requests().Open(ctx)
-	ops, opsErr := d.cfg.Views.UnfinishedOn(ctx, isGuest)
+	calls, callsErr := rd.cfg.Views.UnfinishedOn(ctx, isGuest)
+	requests, requestsErr := rd.cfg.Views.Requests().Open(ctx)
+	ops, opsErr := rd.cfg.Views.UnfinishedOn(ctx, isGuest)
 
-	arrived := d.ordersInBin(ctx)
+	arrived := rd.ordersInBin(ctx)
 	nonces := slices.DeleteFunc(slices.Concat(calls, requests, ops), func(n op.Nonce) bool { return arrived[n] })
 	slices.Sort(nonces)
 
@@ -85,8 +85,8 @@ func (d *Desk) unfinishedRemovals(ctx context.Context) ([]op.Nonce, error) {
 }
 
 // ordersInBin only saves reads, so it ignores errors.
-func (d *Desk) ordersInBin(ctx context.Context) map[op.Nonce]bool {
-	guests, _ := d.cfg.Views.InBin(ctx)
+func (rd *Reader) ordersInBin(ctx context.Context) map[op.Nonce]bool {
+	guests, _ := rd.cfg.Views.InBin(ctx)
 	orders := make(map[op.Nonce]bool)
 	for _, g := range guests {
 		orders[g.Request] = true

@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request/internal/batch"
@@ -35,22 +34,19 @@ type Options struct {
 
 // A config holds the arguments of NewDesk.
 type config struct {
+	readerConfig
 	Options
 
-	Identity       journal.Identity
-	Store          eventstore.Store
-	Clock          journal.Clock
-	Policies       engine.Policies
-	Engine         Engine
-	Host           Host
-	Views          Views
-	StandingOrders StandingOrders
-	Service        Service
+	Engine  Engine
+	Host    Host
+	Service Service
 }
 
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its
 // methods may be called concurrently. Call [Desk.Reconcile] every [ReconcileEvery].
 type Desk struct {
+	*Reader
+
 	cfg       config
 	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
@@ -61,9 +57,7 @@ type Desk struct {
 	restore    restoreProgress
 	nonceLocks sync.Map // see lockNonce
 
-	mu          sync.Mutex // guards what follows
-	epoch       uint64     // of the term to which the cache belongs; 0: none
-	cache       map[op.Nonce]*cacheEntry
+	// The reader's mu guards what follows.
 	callerSlots map[slotShare]chan struct{} // like hostSlots, for each caller
 	// assignedEpoch is the term in which all open requests were compared with the streams of their guests.
 	assignedEpoch uint64
@@ -71,7 +65,6 @@ type Desk struct {
 	obstacleCache map[op.Nonce]cachedObstacles
 	review        review
 	batches       batch.Arrivals
-	haltedAt      time.Time // see halt
 }
 
 // How many requests are made at a time, and how long the host may take.
@@ -86,12 +79,14 @@ func NewDesk(
 	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
 	views Views, orders StandingOrders, service Service, opts Options,
 ) *Desk {
-	cfg := config{opts, who, store, clock, policies, ops, cluster, views, orders, service}
+	reader := NewReader(who, store, clock, policies, ops, views, orders, service.Rollbacks)
+	cfg := config{reader.cfg, opts, ops, cluster, service}
 	cfg.PerCaller = cmp.Or(cfg.PerCaller, 100)
 	cfg.InAll = cmp.Or(cfg.InAll, 10_000)
 	cfg.WaitingPerCaller = cmp.Or(cfg.WaitingPerCaller, 1000)
 
 	d := &Desk{
+		Reader:        reader,
 		cfg:           cfg,
 		hostSlots:     make(chan struct{}, maxHostReads),
 		restoreSlots:  make(chan struct{}, maxHostReads),
@@ -100,7 +95,7 @@ func NewDesk(
 		obstacleCache: make(map[op.Nonce]cachedObstacles),
 	}
 	d.restore.lock = make(chan struct{}, 1)
-	d.keeper = keeper.New(who, store, clock, policies, ops, cluster, views, orders, service, keepersDesk{d},
+	d.keeper = keeper.New(reader.guests, who, ops, cluster, service, keepersDesk{d},
 		keeper.Options{Bin: opts.Bin, Go: opts.Go, MaxPause: opts.MaxPause})
 	return d
 }
@@ -148,30 +143,4 @@ const leastDemanding = op.BackupDelete
 // acceptingEpochFor is acceptingEpoch for an op of a known class, which may need less room.
 func (d *Desk) acceptingEpochFor(class op.Class) (uint64, error) {
 	return d.cfg.Engine.Leadership().AcceptingEpoch(class, d.cfg.Service.CheckSpace)
-}
-
-// load reads a request that must exist.
-func (d *Desk) load(ctx context.Context, n op.Nonce) (History, error) {
-	h, err := Load(ctx, d.cfg.Store, n)
-	switch {
-	case err != nil:
-		return h, unavailable("the request can't be read: %v", err)
-	case h.State == "":
-		return h, ErrNotFound
-	}
-	return h, nil
-}
-
-// loadOp reads an op. If there is none, it is absent, which is no error.
-func (d *Desk) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
-	return journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), n)
-}
-
-// policy returns the policy in force.
-func (d *Desk) policy(ctx context.Context) (*gate.Policy, error) {
-	p, err := d.cfg.Policies.Current(ctx)
-	if err != nil {
-		return nil, unavailable("the policy can't be read: %v", err)
-	}
-	return p, nil
 }

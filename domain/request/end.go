@@ -18,13 +18,13 @@ import (
 // has expired with neither. So every instance records the same end, even after a crash.
 
 // endFor returns the event that ends a request according to its op's record, or nil if the request stays open.
-func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
+func (rd *Reader) endFor(h History, epoch uint64, o *op.Op) Event {
 	if o.State == op.Absent {
 		return nil
 	}
 
-	head := d.header(h, h.Made.Nonce, epoch)
-	if h.retries(o) && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
+	head := rd.header(h, h.Made.Nonce, epoch)
+	if h.retries(o) && rd.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return nil
 	}
 

@@ -7,11 +7,9 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request/internal/batch"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // Refresh looks at a guest that waits, and records what has become of it. It doesn't release the guest's order.
@@ -55,10 +53,7 @@ type keepersDesk struct{ desk *Desk }
 
 func (k keepersDesk) Request(ctx context.Context, n op.Nonce) (keeper.Request, error) {
 	h, err := k.desk.load(ctx, n)
-	if h.isStanding() {
-		return standingGuestOrder{guestOrder{k.desk, h}}, err
-	}
-	return guestOrder{k.desk, h}, err
+	return guestOrder{recordedOrder{k.desk.Reader, h}, k.desk}, err
 }
 
 func (k keepersDesk) Recheck(n op.Nonce) { k.desk.markDirty(n) }
@@ -74,26 +69,12 @@ func (keepersDesk) Batch(ctx context.Context, since time.Time) context.Context {
 
 // A guestOrder implements keeper.Request.
 type guestOrder struct {
-	desk    *Desk
-	history History
+	recordedOrder
+
+	desk *Desk
 }
-
-func (o guestOrder) Document() signedop.Document { return o.history.Order }
-
-func (o guestOrder) Plan() op.Plan { return o.history.Made.Plan }
-
-func (o guestOrder) Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (int, time.Time, error) {
-	since, err := o.desk.approvedSince(ctx, o.history, g, p, o.desk.cfg.Clock.Now())
-	return len(o.history.Approvals), since, err
-}
-
-func (o guestOrder) PolicySerial() uint64 { return o.history.Made.PolicySerial }
 
 func (o guestOrder) PredatesRestore() bool { return o.desk.predatesRestore(o.history) }
-
-func (o guestOrder) AwaitsShutdown(ctx context.Context) (bool, error) {
-	return o.desk.awaitsShutdown(ctx, o.history)
-}
 
 func (o guestOrder) Survey(ctx context.Context, timeout time.Duration) (op.Observed, op.Obstacles, error) {
 	return o.desk.observeFor(host.ShareSurveys(ctx, batchBegan(ctx, o.history)), o.history.Order, o.Plan(), timeout)

@@ -19,16 +19,16 @@ const objectionsTimeout = 3 * time.Second
 
 // Objections returns the open objections to a request that the caller may read, as [Proposal.Objections] sorts them.
 // A keep by writ itself comes last, so that it hides none. With an error, Objections returns those that it has found.
-func (d *Desk) Objections(ctx context.Context, by Caller, r Request) ([]*No, error) {
+func (rd *Reader) Objections(ctx context.Context, by Caller, r Request) ([]*No, error) {
 	doc, err := ParseDocument(r.Document)
 	if err != nil || doc.Target.Owner() == 0 {
 		return nil, err
 	}
-	earlier, unlisted := d.earlierOrders(ctx, doc.Target)
+	earlier, unlisted := rd.earlierOrders(ctx, doc.Target)
 
 	ctx, cancel := context.WithTimeout(ctx, objectionsTimeout)
 	defer cancel()
-	s := noSearch{desk: d, by: by, proposal: Proposal{Document: doc, RequestedAt: r.MadeAt}}
+	s := noSearch{reader: rd, by: by, proposal: Proposal{Document: doc, RequestedAt: r.MadeAt}}
 
 	s.addKeeps(ctx, bin.GuestStream(doc.Target.Owner()))
 	s.addDeclines(ctx, earlier)
@@ -51,27 +51,27 @@ func withOwnKeepLast(all []*No) []*No {
 
 // earlierOrders lists a target's orders that may have a no. No view lists the ops on a volume, so it lists the volume's newest
 // requests. A no to another backup of the same prune is no objection, so those aren't read.
-func (d *Desk) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, error) {
+func (rd *Reader) earlierOrders(ctx context.Context, t op.Target) ([]op.Nonce, error) {
 	if t.Guest != nil {
 		ctx, cancel := context.WithTimeout(ctx, objectionsTimeout)
 		defer cancel()
-		return d.cfg.Views.Unsuccessful(ctx, strconv.Itoa(t.Guest.VMID), time.Time{})
+		return rd.cfg.Views.Unsuccessful(ctx, strconv.Itoa(t.Guest.VMID), time.Time{})
 	}
 
 	q := Query{Guest: strconv.Itoa(t.Owner()), Volume: t.Volume, Limit: MaxPage}
-	newest, next, err := d.Nonces(ctx, q)
+	newest, next, err := rd.Nonces(ctx, q)
 	if err != nil || next == "" {
 		return newest, err
 	}
 
 	q.State = StateWithdrawn
-	withdrawn, _, err := d.Nonces(ctx, q)
+	withdrawn, _, err := rd.Nonces(ctx, q)
 	return append(withdrawn, newest...), err
 }
 
 // A noSearch collects the nos to an op that a caller may read. It goes on after an error, so that one damaged order hides no other.
 type noSearch struct {
-	desk     *Desk
+	reader   *Reader
 	by       Caller
 	proposal Proposal
 	found    []*No
@@ -102,7 +102,7 @@ func (s *noSearch) addLateNoes(ctx context.Context, in *Streams) {
 		return
 	}
 
-	noes, err := journal.LoadLateNoes(ctx, s.desk.cfg.Store, in.Op.Nonce)
+	noes, err := journal.LoadLateNoes(ctx, s.reader.cfg.Store, in.Op.Nonce)
 	s.noteError(err)
 	for _, late := range noes {
 		s.add(in.LateDecline(late))
@@ -111,7 +111,7 @@ func (s *noSearch) addLateNoes(ctx context.Context, in *Streams) {
 
 // addKeeps reads the events of a guest or volume, because its state only has the newest keep.
 func (s *noSearch) addKeeps(ctx context.Context, stream string) {
-	g, err := s.desk.keeper.Load(ctx, stream)
+	g, err := s.reader.guests.Load(ctx, stream)
 	s.noteError(err)
 	if err != nil || len(g.Keeps) == 0 {
 		return
@@ -124,7 +124,7 @@ func (s *noSearch) addKeeps(ctx context.Context, stream string) {
 		s.add(&No{Kept: true, At: last.At, Reason: last.Reason, Guest: guest})
 	}
 
-	for rec, err := range s.desk.cfg.Store.ReadStream(ctx, eventstore.StreamID(stream), 0) {
+	for rec, err := range s.reader.cfg.Store.ReadStream(ctx, eventstore.StreamID(stream), 0) {
 		s.noteError(err)
 		if err != nil || rec.Type != bin.TypeKept {
 			continue
@@ -169,12 +169,12 @@ func lastKeep(keeps []bin.Keep, guest bin.Identity) *bin.Keep {
 
 // readOrder returns the streams of an order, and whether the caller may read them. After an error, it may not.
 func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) (in Streams, visible bool, err error) {
-	in.Op, err = s.desk.loadOp(ctx, n)
+	in.Op, err = s.reader.loadOp(ctx, n)
 	if err != nil {
 		return in, false, err
 	}
 
-	in.Request, err = Load(ctx, s.desk.cfg.Store, n)
+	in.Request, err = Load(ctx, s.reader.cfg.Store, n)
 	if err != nil {
 		return in, false, err
 	}
@@ -182,7 +182,7 @@ func (s *noSearch) readOrder(ctx context.Context, n op.Nonce) (in Streams, visib
 		return in, s.by.mayRead(in.Request), nil
 	}
 
-	in.Call, err = s.desk.cfg.Views.Requests().Call(ctx, n)
+	in.Call, err = s.reader.cfg.Views.Requests().Call(ctx, n)
 	return in, s.by.ReadsAll && err == nil, err
 }
 
@@ -193,7 +193,7 @@ func (s *noSearch) dropEndedOnGuest(ctx context.Context, vmid int) {
 	}
 
 	oldest := slices.MinFunc(s.found, oldestFirst)
-	later, err := s.desk.cfg.Views.OnGuest(ctx, vmid, oldest.At)
+	later, err := s.reader.cfg.Views.OnGuest(ctx, vmid, oldest.At)
 	s.noteError(err)
 	s.dropEndedBy(ctx, later)
 }
@@ -205,7 +205,7 @@ func (s *noSearch) dropEndedBy(ctx context.Context, ops []op.Nonce) {
 			return
 		}
 
-		o, err := s.desk.loadOp(ctx, n)
+		o, err := s.reader.loadOp(ctx, n)
 		s.noteError(err)
 		if err != nil || o.State != op.StateSucceeded {
 			continue

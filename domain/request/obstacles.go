@@ -210,14 +210,14 @@ func (d *Desk) hold(ctx context.Context, h History, o *op.Op, why op.Obstacle) {
 }
 
 // problemOf returns why the leader could not submit a request's op. What a standby has cached is from a term that is over.
-func (d *Desk) problemOf(ctx context.Context, in *Streams) op.Obstacle {
+func (rd *Reader) problemOf(ctx context.Context, in *Streams) op.Obstacle {
 	switch {
-	case d.cfg.Engine.Leadership().Leads:
-		return d.cachedRequest(in.Op.Nonce).problem
+	case rd.cfg.Findings.Leadership().Leads:
+		return rd.cachedRequest(in.Op.Nonce).problem
 	case in.Request.State != "" && in.Request.hasWait():
 		return op.Obstacle{}
 	}
-	found, _ := journal.LoadObstacle(ctx, d.cfg.Store, in.Op.Nonce, in.Op.Since) // without it, the status still names the wait
+	found, _ := journal.LoadObstacle(ctx, rd.cfg.Store, in.Op.Nonce, in.Op.Since) // without it, the status still names the wait
 	return op.DecodeObstacles([]string{found.Why})[0]
 }
 

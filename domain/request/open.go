@@ -3,20 +3,20 @@ package request
 import "context"
 
 // ListOpen returns the open requests of all callers, except those that CountDamaged counts. It only reads the ledger.
-func (d *Desk) ListOpen(ctx context.Context) ([]Request, error) {
+func (rd *Reader) ListOpen(ctx context.Context) ([]Request, error) {
 	// Without a policy, approved requests would seem to lack approvals.
-	if _, err := d.policy(ctx); err != nil {
+	if _, err := rd.policy(ctx); err != nil {
 		return nil, err
 	}
 
-	nonces, err := d.cfg.Views.Requests().Open(ctx)
+	nonces, err := rd.cfg.Views.Requests().Open(ctx)
 	if err != nil {
 		return nil, unavailable("the open requests can't be listed: %v", err)
 	}
 
 	var all []Request
 	for _, n := range nonces {
-		h, err := Load(ctx, d.cfg.Store, n)
+		h, err := Load(ctx, rd.cfg.Store, n)
 		switch {
 		case isCorrupt(err):
 			continue
@@ -25,7 +25,7 @@ func (d *Desk) ListOpen(ctx context.Context) ([]Request, error) {
 		case h.State != StateOpen:
 			continue
 		}
-		if r := d.show(ctx, h); r.State == StateOpen { // its op may have ended it
+		if r := rd.show(ctx, h); r.State == StateOpen { // its op may have ended it
 			all = append(all, r)
 		}
 	}

@@ -15,17 +15,23 @@ import (
 
 // This file lists what a desk needs. No part is optional, because a desk that lacked one could miss an order that people have refused.
 
-// An Engine runs and voids ops.
-type Engine interface {
-	keeper.Engine
+// Findings are what recovery has found out about the ops in flight.
+type Findings interface {
+	keeper.Leader
 	job.Adviser
-	Void(ctx context.Context, n op.Nonce, no op.No) job.Answer
-	// Blocker returns the op with an unknown outcome that holds a target; empty if there is none.
-	Blocker(t op.Target) op.Nonce
 	// Unresolved lists the ops whose outcome recovery has not found yet.
 	Unresolved() []job.Answer
 	// Waiting says what each op in recovery waits for.
 	Waiting() map[op.Nonce]string
+}
+
+// An Engine runs and voids ops.
+type Engine interface {
+	keeper.Engine
+	Findings
+	Void(ctx context.Context, n op.Nonce, no op.No) job.Answer
+	// Blocker returns the op with an unknown outcome that holds a target; empty if there is none.
+	Blocker(t op.Target) op.Nonce
 }
 
 // A Host shows targets.

@@ -26,7 +26,7 @@ func (h History) enoughUnder(loaded gate.Loaded, at time.Time) (bool, error) {
 
 // approvedSince returns when the approvals of a guest's order reached the quorum; zero if they are too few now. That is the
 // time of the last approval, or of a later policy, or of a key's start. It ignores changes that are too old to move the guest's day.
-func (d *Desk) approvedSince(ctx context.Context, h History, g bin.Guest, p *gate.Policy, now time.Time) (time.Time, error) {
+func (rd *Reader) approvedSince(ctx context.Context, h History, g bin.Guest, p *gate.Policy, now time.Time) (time.Time, error) {
 	if len(h.Approvals) == 0 {
 		return time.Time{}, nil
 	}
@@ -41,7 +41,7 @@ func (d *Desk) approvedSince(ctx context.Context, h History, g bin.Guest, p *gat
 	}
 
 	for serial, until := p.Serial(), now; serial > 0 && isLate(until); serial-- {
-		loaded, err := engine.LoadPolicy(ctx, d.cfg.Store, serial)
+		loaded, err := engine.LoadPolicy(ctx, rd.cfg.Store, serial)
 		if err != nil {
 			return time.Time{}, err
 		}

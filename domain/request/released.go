@@ -42,15 +42,15 @@ func (s Status) ListedOutcome(differed, recalled bool) string {
 
 // unrecordedEnd returns the end that an open request's stream lacks, or nil. The end isn't recorded while its op can still be
 // interrupted, or its guest is in the recycle bin. Complete says whether all streams were read.
-func (d *Desk) unrecordedEnd(in *Streams, s Status, complete bool, now time.Time) Event {
+func (rd *Reader) unrecordedEnd(in *Streams, s Status, complete bool, now time.Time) Event {
 	h := in.Request
 	expired := !now.Before(h.Order.ExpiresAt)
 	if h.State != StateOpen || (s.Phase == PhaseWaiting && !expired) {
 		return nil
 	}
-	end := d.endFor(h, 0, &in.Op)
+	end := rd.endFor(h, 0, &in.Op)
 	if end == nil && complete && h.inBin() && expired {
-		return &Expired{Header: d.header(h, h.Made.Nonce, 0)}
+		return &Expired{Header: rd.header(h, h.Made.Nonce, 0)}
 	}
 	return end
 }

@@ -30,12 +30,12 @@ func (in *Streams) whyOutOfScope(p *gate.Policy, facts op.Facts, now time.Time) 
 }
 
 // loadAuthority reads only the streams that whyOutOfScope needs.
-func (d *Desk) loadAuthority(ctx context.Context, h History) (in Streams, err error) {
+func (rd *Reader) loadAuthority(ctx context.Context, h History) (in Streams, err error) {
 	in.Request = h
 	if err := in.parseWrit(); err != nil || !h.isStanding() {
 		return in, err
 	}
-	in.Standing, err = d.standingRecord(ctx, h.Order.StandingOrder)
+	in.Standing, err = rd.standingRecord(ctx, h.Order.StandingOrder)
 	return in, err
 }
 
@@ -121,12 +121,6 @@ func (d *Desk) noteLook(ctx context.Context, h History, seen op.Observed, facts 
 	if g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target)); err == nil && g.Request == h.Made.Nonce {
 		d.keeper.NoteLook(g, seen, facts)
 	}
-}
-
-// Covers implements keeper.Request.
-func (o guestOrder) Covers(ctx context.Context, p *gate.Policy, facts op.Facts) (bool, error) {
-	in, err := o.desk.loadAuthority(ctx, o.history)
-	return err == nil && in.whyOutOfScope(p, facts, o.desk.cfg.Clock.Now()) == "", err
 }
 
 // addLeftPool explains a blocked order if only its guest's move to another pool blocks it.

@@ -277,11 +277,11 @@ func whyFailsOnceStopped(doc signedop.Document, seen op.Observed) string {
 const waitsForShutdown = "it waits until the guest has been shut down"
 
 // awaitsShutdown reports whether an op still has to wait for its guest's shutdown.
-func (d *Desk) awaitsShutdown(ctx context.Context, h History) (bool, error) {
+func (rd *Reader) awaitsShutdown(ctx context.Context, h History) (bool, error) {
 	if h.Order.After == "" {
 		return false, nil
 	}
-	stop, err := d.loadOp(ctx, h.Order.After)
+	stop, err := rd.loadOp(ctx, h.Order.After)
 	if err != nil {
 		return false, unavailable("the shutdown can't be read: %v", journal.Redact(h.Order.After, err))
 	}

@@ -70,8 +70,8 @@ func (d *Desk) cover(ctx context.Context, p *gate.Policy, cover Cover, r *draftR
 }
 
 // standingRecord reads the standing order of a request.
-func (d *Desk) standingRecord(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
-	r, err := d.cfg.StandingOrders.Record(ctx, order)
+func (rd *Reader) standingRecord(ctx context.Context, order op.Nonce) (gate.StandingRecord, error) {
+	r, err := rd.cfg.StandingOrders.Record(ctx, order)
 	if err != nil {
 		return r, unavailable("its standing order can't be read: %v", journal.Redact(order, err))
 	}
@@ -121,33 +121,6 @@ func UnderOrderOf(signers []string) string {
 	}
 }
 
-// A standingGuestOrder implements keeper.StandingRequest.
-type standingGuestOrder struct{ guestOrder }
-
-// Approvals reports the counted use as the only approval.
-func (o standingGuestOrder) Approvals(context.Context, bin.Guest, *gate.Policy) (int, time.Time, error) {
-	return 1, o.history.Made.At, nil
-}
-
-func (o standingGuestOrder) WhyUncovered(ctx context.Context, p *gate.Policy) (string, error) {
-	h, d := o.history, o.desk
-	record, err := d.standingRecord(ctx, h.Order.StandingOrder)
-	if err != nil {
-		return "", err
-	}
-	raw, err := h.Envelope()
-	if err != nil {
-		return "", err
-	}
-	record.Frozen = "" // the keeper holds the guest meanwhile
-	sub := gate.Submission{Intent: h.Order.Intent(), Envelope: raw, Standing: &record}
-	_, no := gate.Authenticate(d.cfg.Clock.Now(), p, d.cfg.Identity.Site, sub)
-	if no.Reason == gate.StandingVoid {
-		return "it was voided " + record.Voided, nil
-	}
-	return journal.FitText(no.Detail), nil
-}
-
 // isFinal reports whether a refusal by the gate ends a request. Under a standing order, no further signature can replace a
 // revoked key, and a freeze passes.
 func (h History) isFinal(a job.Answer) bool {
@@ -188,5 +161,3 @@ func (h History) actsFor(person string) bool {
 	user, _, _ := strings.Cut(h.Made.AskedBy, "!")
 	return h.isStanding() && isHostUser(user) && IsHostUserOf(user, person)
 }
-
-var _ keeper.StandingRequest = standingGuestOrder{}

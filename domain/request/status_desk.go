@@ -13,14 +13,14 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-func (d *Desk) loader() Loader {
-	c := d.cfg
-	return Loader{Store: c.Store, StandingOrders: c.StandingOrders, Frozen: c.StandingOrders.CheckNotFrozen, Rollbacks: c.Service.Rollbacks()}
+func (rd *Reader) loader() Loader {
+	c := rd.cfg
+	return Loader{Store: c.Store, StandingOrders: c.StandingOrders, Frozen: c.StandingOrders.CheckNotFrozen, Rollbacks: c.Rollbacks()}
 }
 
 // Status returns the status of an order that the caller may see, with or without a request.
-func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error) {
-	in, err := d.loadOrder(ctx, by, n)
+func (rd *Reader) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error) {
+	in, err := rd.loadOrder(ctx, by, n)
 	if err != nil {
 		return Status{}, err
 	}
@@ -30,13 +30,13 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 
 	var p *gate.Policy
 	if in.Request.State == StateOpen {
-		if p, err = d.policy(ctx); err != nil && d.halt().Why == "" { // an old copy of the ledger has no policy in force
+		if p, err = rd.policy(ctx); err != nil && rd.halt().Why == "" { // an old copy of the ledger has no policy in force
 			return Status{}, err
 		}
 	}
 
-	in = d.withFindings(ctx, in)
-	s := StatusOf(in, p, d.cfg.Clock.Now())
+	in = rd.withFindings(ctx, in)
+	s := StatusOf(in, p, rd.cfg.Clock.Now())
 	if by.ReadsAll && (in.Undecided || s.NeedsPeople) {
 		s.Advice = in.Advice
 	}
@@ -44,10 +44,10 @@ func (d *Desk) Status(ctx context.Context, by Caller, n op.Nonce) (Status, error
 }
 
 // loadOrder reads the streams of an order, and its call if the caller may see that.
-func (d *Desk) loadOrder(ctx context.Context, by Caller, n op.Nonce) (Streams, error) {
-	in, err := d.loader().Load(ctx, n)
+func (rd *Reader) loadOrder(ctx context.Context, by Caller, n op.Nonce) (Streams, error) {
+	in, err := rd.loader().Load(ctx, n)
 	if err == nil && by.ReadsAll && in.Request.State == "" && in.Op.Started == nil {
-		in.Call, err = d.cfg.Views.Requests().Call(ctx, n)
+		in.Call, err = rd.cfg.Views.Requests().Call(ctx, n)
 	}
 
 	if err != nil && !isCorrupt(err) {
@@ -62,40 +62,40 @@ func (c Caller) mayReadOrder(in *Streams) bool {
 }
 
 // withFindings adds what this service has found on the host. It doesn't ask the host.
-func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
+func (rd *Reader) withFindings(ctx context.Context, in Streams) Streams {
 	if in.Op.State.InFlight() {
-		in.Undecided = job.IsIndeterminate(d.cfg.Engine.Unresolved(), in.Op.Nonce)
-		if what := d.cfg.Engine.Waiting()[in.Op.Nonce]; what != "" {
+		in.Undecided = job.IsIndeterminate(rd.cfg.Findings.Unresolved(), in.Op.Nonce)
+		if what := rd.cfg.Findings.Waiting()[in.Op.Nonce]; what != "" {
 			in.Remark = "writ is waiting for " + what
 		}
-		in.Advice = d.cfg.Engine.Advise(&in.Op)
+		in.Advice = rd.cfg.Findings.Advise(&in.Op)
 	}
 
 	if len(in.Op.Launches) > 0 {
-		in.LateCalls = d.cfg.Views.LateCalls(ctx)[in.Op.Nonce]
+		in.LateCalls = rd.cfg.Views.LateCalls(ctx)[in.Op.Nonce]
 	}
 
-	if !in.Facts.Found && d.cfg.Engine.Leadership().Leads {
-		in.Facts = d.cachedRequest(in.Op.Nonce).uncovered
+	if !in.Facts.Found && rd.cfg.Findings.Leadership().Leads {
+		in.Facts = rd.cachedRequest(in.Op.Nonce).uncovered
 	}
 
-	in.Halt = d.halt()
+	in.Halt = rd.halt()
 	if in.Frozen {
-		in.FrozenAt, _ = d.cfg.StandingOrders.FrozenAt(ctx) // the wait then counts from the order's approval
+		in.FrozenAt, _ = rd.cfg.StandingOrders.FrozenAt(ctx) // the wait then counts from the order's approval
 	}
 
 	switch h := in.Request; {
 	case h.State != StateOpen, in.Op.State.InFlight():
 	case in.Guest.Request == h.Made.Nonce:
-		found := d.keeper.ProgressOf(ctx, in.Guest)
+		found := rd.guests.ProgressOf(ctx, in.Guest)
 		in.Obstacle, in.ObstacleSince, in.RetryAt = found.Obstacle, found.Since, found.RetryAt.UTC()
-		in.Backup, in.Queued, in.Remark = found.Backup, found.Queued, cmp.Or(found.Remark, d.problemOf(ctx, &in).String())
+		in.Backup, in.Queued, in.Remark = found.Backup, found.Queued, cmp.Or(found.Remark, rd.problemOf(ctx, &in).String())
 		if in.Guest.State == bin.StateWaiting || found.HasClones { // from its day on, the host shows which clones are left
-			in.Clone = d.stayingClone(ctx, h)
+			in.Clone = rd.stayingClone(ctx, h)
 		}
 	default:
-		in.destroyedBy = d.opThatDestroyedGuest(ctx, h.Order.Target, h.Made.At)
-		if why := d.problemOf(ctx, &in); h.waits() || why.On(op.FieldLockWait, op.FieldDestination) {
+		in.destroyedBy = rd.opThatDestroyedGuest(ctx, h.Order.Target, h.Made.At)
+		if why := rd.problemOf(ctx, &in); h.waits() || why.On(op.FieldLockWait, op.FieldDestination) {
 			in.Obstacle = why
 		} else {
 			in.Remark = why.String()
@@ -103,7 +103,7 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 	}
 
 	if in.AwaitsShutdown {
-		why := d.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)})
+		why := rd.problemOf(ctx, &Streams{Op: op.New("", in.Request.Order.After)})
 		in.Remark = why.String()
 		if why.On(op.FieldBackupWait, op.FieldDestination) {
 			in.Remark = why.Text
@@ -113,13 +113,13 @@ func (d *Desk) withFindings(ctx context.Context, in Streams) Streams {
 }
 
 // opThatDestroyedGuest returns the op that has destroyed a guest since a time; empty if none is known.
-func (d *Desk) opThatDestroyedGuest(ctx context.Context, t op.Target, since time.Time) op.Nonce {
+func (rd *Reader) opThatDestroyedGuest(ctx context.Context, t op.Target, since time.Time) op.Nonce {
 	if t.Guest == nil {
 		return ""
 	}
-	nonces, _ := d.cfg.Views.OpsIn(ctx, op.StateSucceeded, t.Guest.VMID, since) // approvers still see the obstacles on the host
+	nonces, _ := rd.cfg.Views.OpsIn(ctx, op.StateSucceeded, t.Guest.VMID, since) // approvers still see the obstacles on the host
 	for _, n := range nonces {
-		o, err := d.loadOp(ctx, n)
+		o, err := rd.loadOp(ctx, n)
 		if err == nil && o.State == op.StateSucceeded && o.Started.Class == op.GuestDestroy {
 			return n
 		}
@@ -128,28 +128,28 @@ func (d *Desk) opThatDestroyedGuest(ctx context.Context, t op.Target, since time
 }
 
 // halt returns why the service launches nothing, and when the desk first noticed that.
-func (d *Desk) halt() Hold {
-	lead := d.cfg.Engine.Leadership()
+func (rd *Reader) halt() Hold {
+	lead := rd.cfg.Findings.Leadership()
 	why := lead.Suspended
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
 	if why == nil || (!lead.Leads && lead.Leader != "") { // another instance carries the orders out
-		d.haltedAt = time.Time{}
+		rd.haltedAt = time.Time{}
 		return Hold{}
 	}
-	if d.haltedAt.IsZero() {
-		d.haltedAt = d.cfg.Clock.Now()
+	if rd.haltedAt.IsZero() {
+		rd.haltedAt = rd.cfg.Clock.Now()
 	}
-	return Hold{Why: why.Error(), Since: d.haltedAt}
+	return Hold{Why: why.Error(), Since: rd.haltedAt}
 }
 
 // stayingClone finds a linked clone of a waiting template that isn't on its way out.
-func (d *Desk) stayingClone(ctx context.Context, h History) Hold {
+func (rd *Reader) stayingClone(ctx context.Context, h History) Hold {
 	for _, item := range h.Made.Plan.Remains {
 		if item.Kind != op.PlanClone || !h.Made.Plan.Obstacles.Has(op.FieldClones) { // on LVM-thin, a clone needs no template
 			continue
 		}
-		if clone := d.whyCloneStays(ctx, item.Name); clone.Why != "" {
+		if clone := rd.whyCloneStays(ctx, item.Name); clone.Why != "" {
 			return Hold{Why: "its linked clone " + clone.Why + ", and it stays for as long as that clone exists", Since: clone.Since}
 		}
 	}
@@ -158,10 +158,10 @@ func (d *Desk) stayingClone(ctx context.Context, h History) Hold {
 
 // whyCloneStays describes the owner of a volume, unless it is about to go. When in doubt, it returns no hold: people must not
 // believe that a template is safe.
-func (d *Desk) whyCloneStays(ctx context.Context, volume string) Hold {
+func (rd *Reader) whyCloneStays(ctx context.Context, volume string) Hold {
 	vmid := op.Target{Volume: volume}.Owner()
-	listed, known := d.keeper.IsListed(vmid)
-	clone, err := d.keeper.Load(ctx, bin.GuestStream(vmid))
+	listed, known := rd.guests.IsListed(vmid)
+	clone, err := rd.guests.Load(ctx, bin.GuestStream(vmid))
 	switch _, isClone := bin.SizesOf(clone.Order.Disks)[volume]; {
 	case err != nil, known && !listed:
 	case clone.State == bin.StateNone && listed:
@@ -172,7 +172,7 @@ func (d *Desk) whyCloneStays(ctx context.Context, volume string) Hold {
 	case clone.State == bin.StateStranded:
 		return Hold{clone.Name() + " is stranded", clone.At}
 	case clone.State == bin.StateWaiting:
-		if order, err := d.load(ctx, clone.Request); err == nil && order.lacksApproval() {
+		if order, err := rd.load(ctx, clone.Request); err == nil && order.lacksApproval() {
 			return Hold{clone.Name() + " waits for approval", clone.At}
 		}
 	}
@@ -180,8 +180,8 @@ func (d *Desk) whyCloneStays(ctx context.Context, volume string) Hold {
 }
 
 // WithPrefix is Lister.WithPrefix. The caller may not be allowed to see the orders.
-func (d *Desk) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
-	return d.cfg.Views.Requests().WithPrefix(ctx, prefix)
+func (rd *Reader) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
+	return rd.cfg.Views.Requests().WithPrefix(ctx, prefix)
 }
 
 // A StatusChange is what another policy would do to a waiting order.

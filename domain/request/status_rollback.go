@@ -98,25 +98,25 @@ func (all Rollbacks) mayChange(e Ended) bool {
 }
 
 // RestoredAt returns when people last accepted an older copy of the ledger; zero if they never did.
-func (d *Desk) RestoredAt() time.Time { return d.cfg.Service.Rollbacks().LastAt() }
+func (rd *Reader) RestoredAt() time.Time { return rd.cfg.Rollbacks().LastAt() }
 
 // MayHaveRun is [Rollbacks.MayHaveRun] for a nonce, which need not be on record. The audience is that of the caller's file, or empty.
-func (d *Desk) MayHaveRun(ctx context.Context, n op.Nonce, audience string) (bool, error) {
-	if len(d.cfg.Service.Rollbacks()) == 0 {
+func (rd *Reader) MayHaveRun(ctx context.Context, n op.Nonce, audience string) (bool, error) {
+	if len(rd.cfg.Rollbacks()) == 0 {
 		return false, nil
 	}
 
-	t, err := d.loadTimeline(ctx, n, audience)
-	return err == nil && d.cfg.Service.Rollbacks().MayHaveRun(t), err
+	t, err := rd.loadTimeline(ctx, n, audience)
+	return err == nil && rd.cfg.Rollbacks().MayHaveRun(t), err
 }
 
-func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (Timeline, error) {
-	in, err := Loader{Store: d.cfg.Store}.Load(ctx, n)
+func (rd *Reader) loadTimeline(ctx context.Context, n op.Nonce, audience string) (Timeline, error) {
+	in, err := Loader{Store: rd.cfg.Store}.Load(ctx, n)
 	if err != nil {
 		return Timeline{}, err
 	}
 	if in.Request.State == "" && in.Op.Started == nil {
-		in.Call, _ = d.cfg.Views.Requests().Call(ctx, n) // while the index is being built, a call counts as an unknown id
+		in.Call, _ = rd.cfg.Views.Requests().Call(ctx, n) // while the index is being built, a call counts as an unknown id
 	}
 
 	t := in.Timeline()
@@ -125,22 +125,22 @@ func (d *Desk) loadTimeline(ctx context.Context, n op.Nonce, audience string) (T
 }
 
 // CorrectAnswer marks the engine's answer about an order that may have run.
-func (d *Desk) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audience string) job.Answer {
+func (rd *Reader) CorrectAnswer(ctx context.Context, a job.Answer, n op.Nonce, audience string) job.Answer {
 	denies := a.Outcome == job.RefusedByGate || a.Outcome == job.Voided || a.Outcome == job.Failed
-	if !denies || n == "" || len(d.cfg.Service.Rollbacks()) == 0 {
+	if !denies || n == "" || len(rd.cfg.Rollbacks()) == 0 {
 		return a
 	}
 
-	t, err := d.loadTimeline(ctx, n, audience)
-	a.MayHaveRun = d.cfg.Service.Rollbacks().MayHaveRun(t)
+	t, err := rd.loadTimeline(ctx, n, audience)
+	a.MayHaveRun = rd.cfg.Rollbacks().MayHaveRun(t)
 	if err != nil { // then only the present audience rules it out
-		a.MayHaveRun = audience != d.cfg.Identity.Site.Audience()
+		a.MayHaveRun = audience != rd.cfg.Identity.Site.Audience()
 	}
 
 	switch {
 	case a.MayHaveRun && a.Reason == gate.WrongAudience: // a script may still sign for the old audience, and needs the new one
 		a.Detail = fmt.Sprintf("audience: the writ is for %q, this is %q. If it was signed before the restore, %s",
-			audience, d.cfg.Identity.Site.Audience(), MayHaveRunDetail)
+			audience, rd.cfg.Identity.Site.Audience(), MayHaveRunDetail)
 	case a.MayHaveRun:
 		a.Detail = "it can't run any more, but " + MayHaveRunDetail
 	case a.Outcome == job.Voided && t.OrderedAt.IsZero() && audience == "":

@@ -33,15 +33,15 @@ func (l Loader) LoadWith(ctx context.Context, n op.Nonce, guestOf func(stream st
 }
 
 // Stored returns those of some orders whose status is stored. The caller must be allowed to see them.
-func (d *Desk) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended {
+func (rd *Reader) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended {
 	if len(orders) == 0 {
 		return nil
 	}
 
-	all := d.cfg.Views.Ended(ctx, orders)
-	now, late := d.cfg.Clock.Now(), d.cfg.Views.LateCalls(ctx)
+	all := rd.cfg.Views.Ended(ctx, orders)
+	now, late := rd.cfg.Clock.Now(), rd.cfg.Views.LateCalls(ctx)
 	for n, ended := range all {
-		if d.cfg.Service.Rollbacks().mayChange(ended) || len(late[n]) > 0 {
+		if rd.cfg.Rollbacks().mayChange(ended) || len(late[n]) > 0 {
 			delete(all, n) // its readers fold the streams instead
 			continue
 		}
@@ -53,15 +53,15 @@ func (d *Desk) Stored(ctx context.Context, orders []op.Nonce) map[op.Nonce]Ended
 }
 
 // showListed is show for a request in a list.
-func (d *Desk) showListed(ctx context.Context, h History, stored map[op.Nonce]Ended) Request {
+func (rd *Reader) showListed(ctx context.Context, h History, stored map[op.Nonce]Ended) Request {
 	ended, found := stored[h.Made.Nonce]
 	in := Streams{Request: h, Op: op.Op{Nonce: h.Made.Nonce}, Guest: ended.Guest}
 	if !found || in.parseWrit() != nil {
-		return d.show(ctx, h)
+		return rd.show(ctx, h)
 	}
 	in.Standing.SignedBy = ended.StandingSigners
 	if at := ended.Status.RecycledAt; !at.IsZero() {
 		in.Stay.SetAside = &op.SetAside{At: at}
 	}
-	return d.describe(ctx, in, nil, func(*gate.Policy, time.Time) Status { return ended.Status })
+	return rd.describe(ctx, in, nil, func(*gate.Policy, time.Time) Status { return ended.Status })
 }

@@ -45,7 +45,7 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 }
 
 // header returns the header of the next event in a request's stream.
-func (d *Desk) header(h History, n op.Nonce, epoch uint64) Header {
-	at := latest(d.cfg.Clock.Now().UTC(), h.newest()) // the clock may have been set back
-	return Header{Nonce: n, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: at}
+func (rd *Reader) header(h History, n op.Nonce, epoch uint64) Header {
+	at := latest(rd.cfg.Clock.Now().UTC(), h.newest()) // the clock may have been set back
+	return Header{Nonce: n, Agent: rd.cfg.Identity.Site.Agent, Instance: rd.cfg.Identity.Instance, Epoch: epoch, At: at}
 }

@@ -45,19 +45,18 @@ type Service interface {
 
 // A config holds the arguments of NewDesk.
 type config struct {
-	Identity journal.Identity
-	Store    eventstore.Store
-	Clock    journal.Clock
-	Policies engine.Policies
-	Engine   Engine
-	Host     Host
-	Book     *Book // also used by the engine
-	Service  Service
+	readerConfig
+
+	Engine  Engine
+	Host    Host
+	Service Service
 }
 
 // A Desk manages standing orders, and submits what clients order under them. Its methods may be
 // called concurrently.
 type Desk struct {
+	*Reader
+
 	cfg config
 	// renewing holds one element while an order with undo is added or used. So no use slips in under a replaced order.
 	renewing chan struct{}
@@ -68,7 +67,8 @@ func NewDesk(
 	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
 	book *Book, service Service,
 ) *Desk {
-	return &Desk{cfg: config{who, store, clock, policies, ops, cluster, book, service}, renewing: make(chan struct{}, 1)}
+	reader := NewReader(who, store, clock, policies, book, service.Unreachable)
+	return &Desk{Reader: reader, cfg: config{reader.cfg, ops, cluster, service}, renewing: make(chan struct{}, 1)}
 }
 
 func unavailable(format string, args ...any) *UnavailableError {
@@ -90,14 +90,6 @@ func (d *Desk) header(epoch uint64, newest time.Time) Header {
 		at = newest // the clock was set back
 	}
 	return Header{Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: at}
-}
-
-func (d *Desk) policy(ctx context.Context) (*gate.Policy, error) {
-	p, err := d.cfg.Policies.Current(ctx)
-	if err != nil {
-		return nil, unavailable("the policy can't be read: %v; nothing was done", err)
-	}
-	return p, nil
 }
 
 // ownGuest reads from the client's stream which guest the client made.

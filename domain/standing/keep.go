@@ -153,7 +153,7 @@ func (d *Desk) Freeze(ctx context.Context, by, reason string) (Freeze, error) {
 
 // FreezeLedger is [Desk.Freeze] for a ledger without a running service.
 func FreezeLedger(ctx context.Context, store eventstore.Store, clock journal.Clock, who journal.Identity, by, reason string) error {
-	d := &Desk{cfg: config{Identity: who, Store: store, Book: NewBook(store, clock), Clock: clock}}
+	d := &Desk{cfg: config{readerConfig: readerConfig{Identity: who, Store: store, Book: NewBook(store, clock), Clock: clock}}}
 	_, err := d.freeze(ctx, 0, by, reason)
 	return err
 }

@@ -22,14 +22,14 @@ type Remover struct {
 }
 
 // RemoverOf returns the tool that had removed a kept guest. Its Client is empty if no tool did, or if people have lifted the keep for it.
-func (d *Desk) RemoverOf(ctx context.Context, vmid int) (Remover, error) {
-	g, err := bin.Load(ctx, d.cfg.Store, bin.GuestStream(vmid))
+func (rd *Reader) RemoverOf(ctx context.Context, vmid int) (Remover, error) {
+	g, err := bin.Load(ctx, rd.cfg.Store, bin.GuestStream(vmid))
 	if err != nil || !g.RemovedByTool {
 		return Remover{}, err
 	}
 
-	orders, err := d.renewableOn(ctx, g.RemovedBy, vmid)
-	if err != nil || slices.ContainsFunc(orders, func(o signedop.StandingOrder) bool { return d.liftsKeepOf(ctx, o, vmid) }) {
+	orders, err := rd.renewableOn(ctx, g.RemovedBy, vmid)
+	if err != nil || slices.ContainsFunc(orders, func(o signedop.StandingOrder) bool { return rd.liftsKeepOf(ctx, o, vmid) }) {
 		return Remover{}, err
 	}
 	return Remover{Client: g.RemovedBy, Orders: noncesOf(orders)}, nil
@@ -41,15 +41,15 @@ func (d *Desk) OrdersToRenew(ctx context.Context, client string, vmid int) []op.
 	return noncesOf(orders)
 }
 
-func (d *Desk) renewableOn(ctx context.Context, client string, vmid int) ([]signedop.StandingOrder, error) {
-	return d.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return o.Client == client && o.IsRenewable() })
+func (rd *Reader) renewableOn(ctx context.Context, client string, vmid int) ([]signedop.StandingOrder, error) {
+	return rd.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return o.Client == client && o.IsRenewable() })
 }
 
 // SuspendedByKeep returns all orders that would cover a guest if people hadn't kept it. It includes the orders for a client's own guests,
 // and if its wait has no facts on record, those for any pool, name or tag.
-func (d *Desk) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop.StandingOrder, error) {
+func (rd *Reader) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop.StandingOrder, error) {
 	vmid := guest.Guest.VMID
-	orders, err := d.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return !d.liftsKeepOf(ctx, o, vmid) })
+	orders, err := rd.ordersOnGuest(ctx, vmid, func(o signedop.StandingOrder) bool { return !rd.liftsKeepOf(ctx, o, vmid) })
 
 	needsFacts := func(o signedop.StandingOrder) bool {
 		return len(slices.Concat(o.On.Pools, o.On.Storages, o.Only.Names, o.Only.Tags, o.Only.Nodes)) > 0
@@ -59,7 +59,7 @@ func (d *Desk) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop
 	}
 
 	// From the record, because the caller's next keep must not wait for the host.
-	kept, _ := bin.Load(ctx, d.cfg.Store, bin.StreamOf(guest))
+	kept, _ := bin.Load(ctx, rd.cfg.Store, bin.StreamOf(guest))
 	facts := kept.Facts()
 	isForOthers := func(o signedop.StandingOrder) bool {
 		o.Only.Own, o.Only.OwnSnapshots = false, false // only the client's record shows that
@@ -72,15 +72,15 @@ func (d *Desk) SuspendedByKeep(ctx context.Context, guest op.Target) ([]signedop
 
 // ordersOnGuest returns the wanted orders in force that would cover a guest if people hadn't kept it. It doesn't ask the host, so it
 // includes orders that select guests by pools, names or tags.
-func (d *Desk) ordersOnGuest(
+func (rd *Reader) ordersOnGuest(
 	ctx context.Context, vmid int, wanted func(signedop.StandingOrder) bool,
 ) (orders []signedop.StandingOrder, _ error) {
-	policy, err := d.policy(ctx)
+	policy, err := rd.policy(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	s, err := d.Situation(ctx, policy)
+	s, err := rd.Situation(ctx, policy)
 	s.Orders = slices.DeleteFunc(s.Orders, func(o gate.RecordedOrder) bool { return !wanted(o.Terms) })
 	if err != nil || len(s.Orders) == 0 {
 		return nil, err
@@ -95,8 +95,8 @@ func (d *Desk) ordersOnGuest(
 	return orders, nil
 }
 
-func (d *Desk) liftsKeepOf(ctx context.Context, order signedop.StandingOrder, vmid int) bool {
-	return slices.ContainsFunc(d.stillLifted(ctx, order), func(g signedop.GuestIdentity) bool { return g.VMID == vmid })
+func (rd *Reader) liftsKeepOf(ctx context.Context, order signedop.StandingOrder, vmid int) bool {
+	return slices.ContainsFunc(rd.stillLifted(ctx, order), func(g signedop.GuestIdentity) bool { return g.VMID == vmid })
 }
 
 func noncesOf(orders []signedop.StandingOrder) (nonces []op.Nonce) {

@@ -140,11 +140,11 @@ func (d *Desk) runAtOnce(ctx context.Context, epoch uint64, a ClientOp, usable, 
 }
 
 // histories reads the standing orders that can matter for an op of a client, newest first.
-func (d *Desk) histories(ctx context.Context, name string) ([]History, error) {
-	orders, err := d.cfg.Book.ordersFor(ctx, name)
+func (rd *Reader) histories(ctx context.Context, name string) ([]History, error) {
+	orders, err := rd.cfg.Book.ordersFor(ctx, name)
 	all := make([]History, len(orders))
 	for i := 0; i < len(orders) && err == nil; i++ {
-		all[i], err = d.cfg.Book.History(ctx, orders[i])
+		all[i], err = rd.cfg.Book.History(ctx, orders[i])
 	}
 	if err != nil {
 		return nil, unavailable("%v; nothing was done", err)

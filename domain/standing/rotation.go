@@ -30,9 +30,9 @@ func (d *Desk) RotationsOf(ctx context.Context, client string) (rotations []sign
 }
 
 // StoppedByKeep returns the orders for rotating snapshots that would cover a guest if people hadn't kept it.
-func (d *Desk) StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error) {
-	orders, err := d.ordersOnGuest(ctx, vmid, signedop.StandingOrder.IsRotation)
-	return slices.DeleteFunc(orders, func(o signedop.StandingOrder) bool { return d.liftsKeepOf(ctx, o, vmid) }), err
+func (rd *Reader) StoppedByKeep(ctx context.Context, vmid int) ([]signedop.StandingOrder, error) {
+	orders, err := rd.ordersOnGuest(ctx, vmid, signedop.StandingOrder.IsRotation)
+	return slices.DeleteFunc(orders, func(o signedop.StandingOrder) bool { return rd.liftsKeepOf(ctx, o, vmid) }), err
 }
 
 // KeepWarning is [RotationWarning] for one kept guest. It returns "" after an error, because the tool's next request says the same.
@@ -57,13 +57,13 @@ func RotationWarning(tools []string, orders []op.Nonce, vmids ...int) string {
 }
 
 // stillLifted returns the guests in an order's Kept whose keeps it provably lifts.
-func (d *Desk) stillLifted(ctx context.Context, order signedop.StandingOrder) []signedop.GuestIdentity {
+func (rd *Reader) stillLifted(ctx context.Context, order signedop.StandingOrder) []signedop.GuestIdentity {
 	return slices.DeleteFunc(slices.Clone(order.Kept), func(guest signedop.GuestIdentity) bool {
-		g, err := bin.Load(ctx, d.cfg.Store, bin.GuestStream(guest.VMID))
+		g, err := bin.Load(ctx, rd.cfg.Store, bin.GuestStream(guest.VMID))
 		if err != nil {
 			return true
 		}
-		left, err := bin.NotLifted(ctx, d.cfg.Store, g.Keeps, order, guest)
+		left, err := bin.NotLifted(ctx, rd.cfg.Store, g.Keeps, order, guest)
 		return err != nil || len(left) > 0
 	})
 }

@@ -66,54 +66,54 @@ type LimitLeft struct {
 }
 
 // Get returns a standing order.
-func (d *Desk) Get(ctx context.Context, order op.Nonce) (Shown, error) {
-	r, err := d.cfg.Book.Registry(ctx)
+func (rd *Reader) Get(ctx context.Context, order op.Nonce) (Shown, error) {
+	r, err := rd.cfg.Book.Registry(ctx)
 	if err != nil {
 		return Shown{}, unavailable("%v", err)
 	}
 	if !r.lists(order) {
 		return Shown{}, ErrNotFound
 	}
-	h, err := d.cfg.Book.History(ctx, order)
+	h, err := rd.cfg.Book.History(ctx, order)
 	switch {
 	case err != nil:
 		return Shown{}, unavailable("%v", err)
 	case h.Made == nil:
 		return Shown{}, ErrNotFound
 	}
-	p, unknown := d.cfg.Policies.Current(ctx)
-	s, err := d.show(ctx, d.cfg.Book.History, h, r, p, unknown)
+	p, unknown := rd.cfg.Policies.Current(ctx)
+	s, err := rd.show(ctx, rd.cfg.Book.History, h, r, p, unknown)
 	if err == nil && s.State != StateVoid && s.State != StateExpired {
-		s.Overruled = d.overrulingOf(ctx, s, p)
+		s.Overruled = rd.overrulingOf(ctx, s, p)
 	}
-	s.Lifts = d.stillLifted(ctx, s.Order)
+	s.Lifts = rd.stillLifted(ctx, s.Order)
 	return s, err
 }
 
 // List returns all standing orders, newest first, and whether they are frozen.
-func (d *Desk) List(ctx context.Context) ([]Shown, Freeze, error) {
-	r, err := d.cfg.Book.Registry(ctx)
+func (rd *Reader) List(ctx context.Context) ([]Shown, Freeze, error) {
+	r, err := rd.cfg.Book.Registry(ctx)
 	if err != nil {
 		return nil, Freeze{}, unavailable("%v", err)
 	}
-	all, err := d.list(ctx, r, r.Orders)
+	all, err := rd.list(ctx, r, r.Orders)
 	return all, freezeOf(r), err
 }
 
 // ListRecent is List without the orders that ended over 30 days ago, and no longer affect any other. It counts those.
-func (d *Desk) ListRecent(ctx context.Context) (_ []Shown, older int, _ Freeze, _ error) {
-	r, err := d.cfg.Book.Registry(ctx)
+func (rd *Reader) ListRecent(ctx context.Context) (_ []Shown, older int, _ Freeze, _ error) {
+	r, err := rd.cfg.Book.Registry(ctx)
 	if err != nil {
 		return nil, 0, Freeze{}, unavailable("%v", err)
 	}
-	recent := d.cfg.Book.recent(ctx, r)
-	all, err := d.list(ctx, r, recent)
+	recent := rd.cfg.Book.recent(ctx, r)
+	all, err := rd.list(ctx, r, recent)
 	return all, len(r.Orders) - len(recent), freezeOf(r), err
 }
 
-func (d *Desk) list(ctx context.Context, r Registry, orders []*Listed) ([]Shown, error) {
-	p, unknown := d.cfg.Policies.Current(ctx)
-	all, read := make([]Shown, 0, len(orders)), d.cfg.Book.readOnce()
+func (rd *Reader) list(ctx context.Context, r Registry, orders []*Listed) ([]Shown, error) {
+	p, unknown := rd.cfg.Policies.Current(ctx)
+	all, read := make([]Shown, 0, len(orders)), rd.cfg.Book.readOnce()
 	for _, listed := range slices.Backward(orders) {
 		h, err := read(ctx, listed.Order)
 		if err != nil {
@@ -122,26 +122,26 @@ func (d *Desk) list(ctx context.Context, r Registry, orders []*Listed) ([]Shown,
 		if h.Made == nil {
 			continue
 		}
-		s, err := d.show(ctx, read, h, r, p, unknown)
+		s, err := rd.show(ctx, read, h, r, p, unknown)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, s)
 	}
-	overruled := d.situationOf(all, p).Overrulings()
+	overruled := rd.situationOf(all, p).Overrulings()
 	for i := range all {
 		all[i].Overruled = overruled[all[i].Nonce]
 	}
 	return all, nil
 }
 
-func (d *Desk) show(ctx context.Context, read historyReader, h History, r Registry, p *gate.Policy, unknown error) (Shown, error) {
-	renewals, err := d.cfg.Book.lineageOf(ctx, read, r, h)
+func (rd *Reader) show(ctx context.Context, read historyReader, h History, r Registry, p *gate.Policy, unknown error) (Shown, error) {
+	renewals, err := rd.cfg.Book.lineageOf(ctx, read, r, h)
 	if err != nil {
 		return Shown{}, unavailable("%v", err)
 	}
 
-	now := d.cfg.Clock.Now()
+	now := rd.cfg.Clock.Now()
 	doc := h.Order.Unverified()
 	s := Shown{
 		Nonce: doc.Nonce, State: StateActive, Order: doc, Digest: h.Order.Digest(), Envelope: h.Order.Raw(),
@@ -169,7 +169,7 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 	case unknown != nil:
 		s.State, s.Why = StateRefused, fmt.Sprintf("the policy can't be read here: %v", unknown)
 	default:
-		if a := gate.AcceptStandingOrder(now, p, d.cfg.Identity.Site, h.Order); !a.Accepted() {
+		if a := gate.AcceptStandingOrder(now, p, rd.cfg.Identity.Site, h.Order); !a.Accepted() {
 			s.State, s.Why = StateRefused, a.Detail
 		} else if now.Before(doc.NotBefore) {
 			s.State, s.Why = StateLater, "valid from "+doc.NotBefore.Format(time.RFC3339)
@@ -177,10 +177,10 @@ func (d *Desk) show(ctx context.Context, read historyReader, h History, r Regist
 	}
 
 	if s.State != StateVoid && s.State != StateExpired {
-		s.Unreachable = d.cfg.Service.Unreachable(doc.Client)
+		s.Unreachable = rd.cfg.Unreachable(doc.Client)
 	}
 	if unknown == nil && s.State != StateVoid && s.State != StateExpired {
-		s.Lapse = p.LapseOf(now, d.cfg.Identity.Site, h.Order)
+		s.Lapse = p.LapseOf(now, rd.cfg.Identity.Site, h.Order)
 	}
 	if l := s.Lapse; l.HasHappened() && s.State != StateFrozen {
 		s.State, s.Why = StateRefused, l.Explanation()

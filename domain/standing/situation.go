@@ -8,16 +8,16 @@ import (
 )
 
 // Situation returns everything that the powers in force depend on, under the given policy.
-func (d *Desk) Situation(ctx context.Context, p *gate.Policy) (gate.Situation, error) {
-	orders, _, freeze, err := d.ListRecent(ctx)
-	s := d.situationOf(orders, p)
+func (rd *Reader) Situation(ctx context.Context, p *gate.Policy) (gate.Situation, error) {
+	orders, _, freeze, err := rd.ListRecent(ctx)
+	s := rd.situationOf(orders, p)
 	s.Frozen = freeze.Frozen
 	return s, err
 }
 
 // situationOf expects the orders to be sorted newest first.
-func (d *Desk) situationOf(orders []Shown, p *gate.Policy) gate.Situation {
-	s := gate.Situation{Policy: p, Site: d.cfg.Identity.Site, Now: d.cfg.Clock.Now()}
+func (rd *Reader) situationOf(orders []Shown, p *gate.Policy) gate.Situation {
+	s := gate.Situation{Policy: p, Site: rd.cfg.Identity.Site, Now: rd.cfg.Clock.Now()}
 	for _, o := range slices.Backward(orders) {
 		o.recorded.UsedUp = slices.ContainsFunc(o.Limits, func(l LimitLeft) bool { return l.Per == "" && l.Left == 0 })
 		s.Orders = append(s.Orders, o.recorded)
@@ -35,9 +35,9 @@ func (h History) recorded() gate.RecordedOrder {
 }
 
 // overrulingOf reads the client's other orders to find out which of them overrule an order.
-func (d *Desk) overrulingOf(ctx context.Context, order Shown, p *gate.Policy) gate.Overruling {
-	histories, _ := d.histories(ctx, order.Order.Client) // an error here must not make adding the order seem to have failed
-	s := d.situationOf(nil, p)
+func (rd *Reader) overrulingOf(ctx context.Context, order Shown, p *gate.Policy) gate.Overruling {
+	histories, _ := rd.histories(ctx, order.Order.Client) // an error here must not make adding the order seem to have failed
+	s := rd.situationOf(nil, p)
 	for _, h := range slices.Backward(histories) {
 		if h.Made != nil {
 			s.Orders = append(s.Orders, h.recorded())

@@ -9,7 +9,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -32,15 +31,12 @@ const maxSteps = 30
 // An advance carries out the steps of one guest, until it has to wait. [bin.Next] decides each step.
 type advance struct {
 	*Keeper
+	reading
 
 	epoch   uint64
 	urgency urgency
-	guest   bin.Guest
 	request Request
-	policy  *gate.Policy
-	look    bin.Look
 	looks   hostLooks
-	terms   bin.Terms // of the policy
 
 	successors         []op.Successor // see bin.Look
 	missing            []string       // see bin.Look
@@ -72,7 +68,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 		return bin.New(stream), err
 	}
 	defer done()
-	a := &advance{Keeper: k, epoch: epoch, urgency: u, guest: bin.New(stream)}
+	a := &advance{Keeper: k, reading: reading{reader: k.Reader, guest: bin.New(stream)}, epoch: epoch, urgency: u}
 	a.looks.offered = host.HandedOn(ctx)
 	if err = a.run(host.HandOn(ctx, nil)); err != nil {
 		a.hold(ctx, bin.Step{Why: err.Error()})

@@ -99,10 +99,10 @@ func (k *Keeper) editGuestEntry(stream string, change func(*guestEntry)) {
 }
 
 // cachedGuest returns a guest's cache entry; zero if there is none.
-func (k *Keeper) cachedGuest(stream string) guestEntry {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if entry := k.guestCache[stream]; entry != nil {
+func (rd *Reader) cachedGuest(stream string) guestEntry {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	if entry := rd.guestCache[stream]; entry != nil {
 		return *entry
 	}
 	return guestEntry{}

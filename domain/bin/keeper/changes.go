@@ -118,23 +118,23 @@ func (a *advance) readRow(ctx context.Context, seen *bin.Seen) error {
 }
 
 // gatherReturn finds out when a move to another pool has made the guest's order valid again.
-func (a *advance) gatherReturn(ctx context.Context) error {
-	g := a.guest
-	a.look.ReturnedAt = time.Time{}
+func (r *reading) gatherReturn(ctx context.Context) error {
+	g := r.guest
+	r.look.ReturnedAt = time.Time{}
 	if g.Move == nil || !g.FollowsPool() {
 		return nil
 	}
 
 	before := g.Facts()
 	before.Pool = g.Move.From
-	wasCovered, err := a.request.Covers(ctx, a.policy, before)
+	wasCovered, err := r.order.Covers(ctx, r.policy, before)
 	if err != nil || wasCovered {
 		return err
 	}
 
-	isCovered, err := a.request.Covers(ctx, a.policy, g.Facts())
+	isCovered, err := r.order.Covers(ctx, r.policy, g.Facts())
 	if isCovered {
-		a.look.ReturnedAt = g.Move.At
+		r.look.ReturnedAt = g.Move.At
 	}
 	return err
 }

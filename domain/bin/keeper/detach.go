@@ -45,7 +45,7 @@ func (k *Keeper) Detach(ctx context.Context, epoch uint64, d Detach) (sent bool,
 	}
 	defer done()
 
-	a := &advance{Keeper: k, epoch: epoch, urgency: personActed}
+	a := &advance{Keeper: k, reading: reading{reader: k.Reader}, epoch: epoch, urgency: personActed}
 	if a.guest, err = k.Load(ctx, stream); err != nil || !a.guest.Removed() {
 		return false, err
 	}

@@ -12,6 +12,16 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
+// A reading is what the ledger says about a guest.
+type reading struct {
+	reader *Reader
+	guest  bin.Guest
+	order  Order
+	policy *gate.Policy
+	look   bin.Look
+	terms  bin.Terms // of the policy
+}
+
 // gather reads the guest's stream, and all else that the ledger says about it.
 func (a *advance) gather(ctx context.Context) error {
 	g, err := a.Load(ctx, a.guest.Stream)
@@ -25,84 +35,86 @@ func (a *advance) gather(ctx context.Context) error {
 	if g.State == bin.StateNone || g.State == bin.StateGone {
 		return nil
 	}
-	if err := a.gatherLedger(ctx); err != nil {
+
+	if a.request, err = a.cfg.Desk.Request(ctx, g.Request); err != nil {
+		return err
+	}
+	if err := a.gatherLedger(ctx, a.request); err != nil {
 		return err
 	}
 	a.gatherService()
 	return nil
 }
 
-// gatherLedger adds what other streams say about the guest. It changes nothing outside the advance, so a standby may call it.
-func (a *advance) gatherLedger(ctx context.Context) (err error) {
-	g := a.guest
-	if a.request, err = a.cfg.Desk.Request(ctx, g.Request); err != nil {
-		return err
-	}
-	if a.policy, err = a.cfg.Policies.Current(ctx); err != nil {
+// gatherLedger adds what other streams say about the guest. It changes nothing outside the reading, so a standby may call it.
+func (r *reading) gatherLedger(ctx context.Context, order Order) (err error) {
+	g := r.guest
+	r.order = order
+	if r.policy, err = r.reader.cfg.Policies.Current(ctx); err != nil {
 		return refusal.Unavailable("the policy can't be read: %v", err)
 	}
 
-	l, now := &a.look, a.cfg.Clock.Now()
-	l.Plan = a.request.Plan()
-	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
+	l, now := &r.look, r.reader.cfg.Clock.Now()
+	l.Plan = r.order.Plan()
+	if l.Op, err = r.reader.loadOp(ctx, g.Request); err != nil {
 		return refusal.Unavailable("its op can't be read: %v", journal.Redact(g.Request, err))
 	}
-	if l.Keep, err = a.keepInLateNo(ctx, &l.Op); err != nil {
+	if l.Keep, err = r.reader.keepInLateNo(ctx, &l.Op); err != nil {
 		return refusal.Unavailable("writ can't check whether it was declined: %v", err)
 	}
 
-	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
+	if l.Approvals, l.ApprovedAt, err = r.order.Approvals(ctx, g, r.policy); err != nil {
 		return err
 	}
-	if r, ok := a.request.(StandingRequest); ok && g.IsHeld() {
-		if l.Uncovered, err = r.WhyUncovered(ctx, a.policy); err != nil {
+	if g.IsHeld() {
+		if l.Uncovered, err = order.WhyUncovered(ctx, r.policy); err != nil {
 			return err
 		}
 	}
 	if g.State == bin.StateEntering {
-		if err := a.gatherShutdown(ctx); err != nil {
+		if err := r.gatherShutdown(ctx); err != nil {
 			return err
 		}
 	}
 
-	if l.MarkedAt, err = a.markedAt(ctx); err != nil {
+	if l.MarkedAt, err = r.markedAt(ctx); err != nil {
 		return err
 	}
 
 	emptiesBin := g.State == bin.StateDue && g.Order.AtOnce
 	if g.InBin() && (g.State == bin.StateLeaving || emptiesBin) {
-		if l.FencedUntil, err = a.FencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
+		if l.FencedUntil, err = r.reader.FencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
 			return err
 		}
 	}
 	if l.Guest != nil && l.Guest.Found {
-		l.Guest.Obstacles = a.obstacles(l.Guest.Observed)
+		l.Guest.Obstacles = r.obstacles(l.Guest.Observed)
 	}
 
 	l.Frozen = ""
 	if g.State == bin.StateDue {
-		if err := a.cfg.Freeze.CheckNotFrozen(ctx); err != nil {
+		if err := r.reader.cfg.Freeze.CheckNotFrozen(ctx); err != nil {
 			l.Frozen = err.Error()
 		}
 	}
 
-	a.gatherTerms(now)
-	if err := a.gatherPastUndo(ctx); err != nil {
+	r.gatherTerms(now)
+	if err := r.gatherPastUndo(ctx); err != nil {
 		return err
 	}
-	if err := a.gatherReturn(ctx); err != nil {
+	if err := r.gatherReturn(ctx); err != nil {
 		return err
 	}
-	return a.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
+	return r.gatherReleases(ctx) // after Frozen, so that a freeze can't end unseen in between
 }
 
 // markedAt returns when the guest got its marks; zero if it has none. The stay's stream has that before the guest's.
-func (a *advance) markedAt(ctx context.Context) (time.Time, error) {
-	if g := a.guest; !g.MarkedAt.IsZero() || g.Order.SetAside == "" {
+func (r *reading) markedAt(ctx context.Context) (time.Time, error) {
+	if g := r.guest; !g.MarkedAt.IsZero() || g.Order.SetAside == "" {
 		return g.MarkedAt, nil
 	}
 
-	stay, err := a.LoadStay(ctx, a.request.Document())
+	stay, err := r.reader.LoadStay(ctx, r.order.Document())
 	if err != nil || stay.SetAside == nil {
 		return time.Time{}, err
 	}
@@ -110,17 +122,17 @@ func (a *advance) markedAt(ctx context.Context) (time.Time, error) {
 }
 
 // gatherShutdown finds out whether the guest's shutdown has succeeded.
-func (a *advance) gatherShutdown(ctx context.Context) error {
-	awaits, err := a.request.AwaitsShutdown(ctx)
+func (r *reading) gatherShutdown(ctx context.Context) error {
+	awaits, err := r.order.AwaitsShutdown(ctx)
 	if err != nil {
 		return err
 	}
 
-	if a.look.AwaitsStop && !awaits {
+	if r.look.AwaitsStop && !awaits {
 		// A read from before the shutdown may show the guest running, and hasn't checked for starts.
-		a.look.Guest = nil
+		r.look.Guest = nil
 	}
-	a.look.AwaitsStop = awaits
+	r.look.AwaitsStop = awaits
 	return nil
 }
 
@@ -156,16 +168,16 @@ func (a *advance) gatherService() {
 }
 
 // gatherTerms applies the policy in force to the guest, by the newest facts.
-func (a *advance) gatherTerms(now time.Time) {
-	g := a.guest
+func (r *reading) gatherTerms(now time.Time) {
+	g := r.guest
 	var facts op.Facts
-	switch seen := a.look.Guest; {
+	switch seen := r.look.Guest; {
 	case seen != nil && seen.Facts.Found:
 		facts = seen.Facts
 	case g.Began != nil:
 		facts = g.Began.Facts
 	}
-	a.terms = TermsAt(now, a.policy, g, a.request.Document(), facts)
+	r.terms = TermsAt(now, r.policy, g, r.order.Document(), facts)
 }
 
 // TermsAt is TermsOf for a guest that is already waiting.

@@ -122,8 +122,8 @@ func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
 }
 
 // obstacles returns what would stop the guest's next op, as far as its configuration and status show that.
-func (a *advance) obstacles(seen op.Observed) op.Obstacles {
-	g := a.guest
+func (r *reading) obstacles(seen op.Observed) op.Obstacles {
+	g := r.guest
 	switch {
 	case g.Order.Target.Guest == nil:
 		return nil
@@ -134,7 +134,7 @@ func (a *advance) obstacles(seen op.Observed) op.Obstacles {
 		return host.QuickObstacles(MarkIntent(g.Order.Target), seen)
 	}
 	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts
-	why := host.QuickObstacles(a.request.Document().Intent(), seen)
+	why := host.QuickObstacles(r.order.Document().Intent(), seen)
 	if !seen.Quorate || !seen.NodeOnline {
 		why = append(why, op.Obstaclef("node", "%s is not online, or not quorate", seen.Node))
 	}

@@ -172,13 +172,13 @@ func (k *Keeper) whileKeeping(ctx context.Context, t op.Target, do func() error)
 }
 
 // keepInLateNo returns the keep that a caller has asked for while an attempt was running, once that has failed; nil if there is none.
-func (k *Keeper) keepInLateNo(ctx context.Context, o *op.Op) (*bin.Kept, error) {
+func (rd *Reader) keepInLateNo(ctx context.Context, o *op.Op) (*bin.Kept, error) {
 	hasFailed := o.State == op.StateFailedClean || o.State == op.StateFailed
 	if !hasFailed || !o.MayHaveLateNo() {
 		return nil, nil //nolint:nilnil // there is none
 	}
 
-	noes, err := journal.LoadLateNoes(ctx, k.cfg.Store, o.Nonce)
+	noes, err := journal.LoadLateNoes(ctx, rd.cfg.Store, o.Nonce)
 	if err != nil || len(noes) == 0 {
 		return nil, err
 	}

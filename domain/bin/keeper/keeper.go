@@ -4,24 +4,18 @@
 package keeper
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/retention"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // An Engine runs ops.
@@ -97,50 +91,17 @@ type Desk interface {
 	Batch(ctx context.Context, since time.Time) context.Context
 }
 
-// A Request is the order of a guest, as it was when the desk read it.
+// A Request is an order that the keeper can carry out.
 type Request interface {
-	Document() signedop.Document
-	// Plan returns what would be lost and what would remain, as the approvers see it.
-	Plan() op.Plan
-	// Approvals returns the number of approvals, and when they reached the quorum. That time is zero if they haven't.
-	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
-	// Covers reports whether the request's role or standing order covers a guest with some facts.
-	Covers(ctx context.Context, p *gate.Policy, facts op.Facts) (bool, error)
-	// PolicySerial identifies the policy under which the request was made.
-	PolicySerial() uint64
+	Order
 	// PredatesRestore reports whether the request was made before an old copy of the ledger was accepted.
 	PredatesRestore() bool
-	// AwaitsShutdown reports whether the guest's shutdown has not succeeded yet.
-	AwaitsShutdown(ctx context.Context) (bool, error)
 	// Survey looks at the target as the engine will, and returns what would prevent the op.
 	Survey(ctx context.Context, timeout time.Duration) (op.Observed, op.Obstacles, error)
 	// Submit hands the writ to the engine.
 	Submit(ctx context.Context) (job.Answer, error)
 	// Void makes sure that neither the op nor the guest's shutdown runs, unless it is on record already.
 	Void(ctx context.Context, epoch uint64, no op.No) error
-}
-
-// A StandingRequest is a Request that a standing order has approved.
-type StandingRequest interface {
-	Request
-	// WhyUncovered returns why the standing order no longer covers the request; empty if it does. A freeze doesn't count.
-	WhyUncovered(ctx context.Context, p *gate.Policy) (string, error)
-}
-
-// Views find guests and ops, whose own streams the keeper then reads.
-type Views interface {
-	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
-	Guests(ctx context.Context) ([]string, error)
-	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
-	OnGuest(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
-}
-
-// A Freeze stops all unattended destroys while it lasts.
-type Freeze interface {
-	// CheckNotFrozen returns why nothing may be destroyed unattended, or nil.
-	CheckNotFrozen(ctx context.Context) error
-	// UnfrozenAt returns when the last freeze ended; zero if none has.
-	UnfrozenAt(ctx context.Context) (time.Time, error)
 }
 
 // A Service is the process in which a keeper runs.
@@ -162,16 +123,12 @@ type Options struct {
 
 // A config holds the arguments of New.
 type config struct {
+	readerConfig
 	Options
 
 	Identity journal.Identity
-	Store    eventstore.Store
-	Clock    journal.Clock
-	Policies engine.Policies
 	Engine   Engine
 	Host     Host
-	Views    Views
-	Freeze   Freeze
 	Service  Service
 	Desk     Desk
 }
@@ -179,15 +136,11 @@ type config struct {
 // A Keeper moves the guests that wait from state to state. Only the leader may call the methods that take an epoch. All methods
 // may be called concurrently.
 type Keeper struct {
-	cfg       config
-	busyLanes atomic.Pointer[claim] // see seemsQueued
-	leaving   chan struct{}         // a semaphore: see putInLine
-	pins      pinQueue
+	*Reader
 
-	mu         sync.Mutex             // guards what follows
-	guestCache map[string]*guestEntry // by stream
-	claims     map[string]claim       // by stream
-	watch      watch
+	cfg     config
+	leaving chan struct{}    // a semaphore: see putInLine
+	claims  map[string]claim // by stream; guarded by mu
 }
 
 // Timeouts for calls to the host, and for listing guests. The short timeout applies while a person is waiting.
@@ -200,35 +153,13 @@ const (
 // noBin is why guests stay in the recycle bin after host.proxmox.user was removed.
 const noBin = "the recycle bin needs a service user (host.proxmox.user), which this service no longer has"
 
-// New returns a keeper. Its parts are arguments, so that a missing one doesn't compile.
-func New(
-	who journal.Identity, store eventstore.Store, clock journal.Clock, policies engine.Policies, ops Engine, cluster Host,
-	views Views, freeze Freeze, service Service, desk Desk, opts Options,
-) *Keeper {
+// New returns the one keeper of a reader. Its parts are arguments, so that a missing one doesn't compile.
+func New(reader *Reader, who journal.Identity, ops Engine, cluster Host, service Service, desk Desk, opts Options) *Keeper {
+	reader.watch.aliveAt = service.AliveAt()
 	return &Keeper{
-		cfg:        config{opts, who, store, clock, policies, ops, cluster, views, freeze, service, desk},
-		leaving:    make(chan struct{}, maxLeaving),
-		pins:       pinQueue{record: journal.New(store, clock, bin.PinJournal()), entries: make(map[int]pinEntry)},
-		guestCache: make(map[string]*guestEntry), claims: make(map[string]claim), watch: watch{aliveAt: service.AliveAt()},
+		Reader: reader, cfg: config{reader.cfg, opts, who, ops, cluster, service, desk},
+		leaving: make(chan struct{}, maxLeaving), claims: make(map[string]claim),
 	}
-}
-
-// Load reads the stream of a guest or volume.
-func (k *Keeper) Load(ctx context.Context, stream string) (bin.Guest, error) {
-	g, err := bin.Load(ctx, k.cfg.Store, stream)
-	if err != nil {
-		return g, refusal.Unavailable("the guest's record can't be read: %v", err)
-	}
-	return g, nil
-}
-
-// LoadStay reads when a document's guest entered the recycle bin.
-func (k *Keeper) LoadStay(ctx context.Context, doc signedop.Document) (bin.Stay, error) {
-	stay, err := bin.LoadStay(ctx, k.cfg.Store, cmp.Or(doc.SetAside, doc.Nonce))
-	if err != nil {
-		return stay, refusal.Unavailable("the record of the recycle bin can't be read: %v", err)
-	}
-	return stay, nil
 }
 
 // Assign makes a request the order of a guest. It returns bin.ErrOutdated if the stream has changed since g was read.
@@ -261,8 +192,8 @@ func (k *Keeper) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin
 }
 
 // loadOp reads an op. An unknown nonce isn't an error: the op's state is then absent.
-func (k *Keeper) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
-	return journal.LoadOp(ctx, k.cfg.Store, k.cfg.Store.LedgerID(), n)
+func (rd *Reader) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
+	return journal.LoadOp(ctx, rd.cfg.Store, rd.cfg.Store.LedgerID(), n)
 }
 
 func isCorrupt(err error) bool {

@@ -126,8 +126,8 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 
 // FencedUntil returns the latest time at which a lost request to destroy a guest may still arrive, even one that people have
 // voided since.
-func (k *Keeper) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
-	nonces, err := k.cfg.Views.OnGuest(ctx, vmid, k.cfg.Clock.Now().Add(-fenceDuration))
+func (rd *Reader) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
+	nonces, err := rd.cfg.Views.OnGuest(ctx, vmid, rd.cfg.Clock.Now().Add(-fenceDuration))
 	if err != nil {
 		return time.Time{}, refusal.Unavailable("can't check for lost requests: %v", err)
 	}
@@ -139,7 +139,7 @@ func (k *Keeper) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Ti
 	}
 	addFence(own) // the list may lag behind
 	for _, n := range nonces {
-		o, err := k.loadOp(ctx, n)
+		o, err := rd.loadOp(ctx, n)
 		if err != nil && !isCorrupt(err) {
 			return time.Time{}, refusal.Unavailable("can't check for lost requests: an op can't be read")
 		}

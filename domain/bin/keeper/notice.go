@@ -86,14 +86,14 @@ func (k *Keeper) watchFreeze(ctx context.Context) {
 
 // gatherPastUndo applies the longest undo of the policies that have come and gone since the request. People may have read the day that
 // one of them set. But the keeper can't record a later day while the host is down, so it checks again when the guest is due.
-func (a *advance) gatherPastUndo(ctx context.Context) error {
-	g := a.guest
+func (r *reading) gatherPastUndo(ctx context.Context) error {
+	g := r.guest
 	if g.State != bin.StateDue || !g.InBin() {
 		return nil
 	}
 
-	for serial := a.request.PolicySerial() + 1; serial < a.policy.Serial(); serial++ {
-		loaded, err := engine.LoadPolicy(ctx, a.cfg.Store, serial)
+	for serial := r.order.PolicySerial() + 1; serial < r.policy.Serial(); serial++ {
+		loaded, err := engine.LoadPolicy(ctx, r.reader.cfg.Store, serial)
 		if err != nil {
 			return err
 		}
@@ -102,42 +102,42 @@ func (a *advance) gatherPastUndo(ctx context.Context) error {
 			continue // it was valid in an older version of writ, and its undo is unknown
 		}
 
-		terms := TermsOf(past, a.request.Document(), g.Began.Facts, 0)
-		a.terms.UndoSeconds = max(a.terms.UndoSeconds, terms.UndoSeconds)
+		terms := TermsOf(past, r.order.Document(), g.Began.Facts, 0)
+		r.terms.UndoSeconds = max(r.terms.UndoSeconds, terms.UndoSeconds)
 	}
 	return nil
 }
 
 // gatherReleases finds out when people last ended a freeze, or relaxed the backup that the policy demands of the guest.
-func (a *advance) gatherReleases(ctx context.Context) (err error) {
-	g := a.guest
+func (r *reading) gatherReleases(ctx context.Context) (err error) {
+	g := r.guest
 	if !g.InBin() || (g.State != bin.StateWaiting && g.State != bin.StateDue) {
 		return nil
 	}
-	if a.look.UnfrozenAt, err = a.cfg.Freeze.UnfrozenAt(ctx); err != nil {
+	if r.look.UnfrozenAt, err = r.reader.cfg.Freeze.UnfrozenAt(ctx); err != nil {
 		return refusal.Unavailable("the record of freezes can't be read: %v", err)
 	}
 	if g.State == bin.StateDue {
-		a.look.RelaxedAt, err = a.relaxedAt(ctx)
+		r.look.RelaxedAt, err = r.relaxedAt(ctx)
 	}
 	return err
 }
 
 // relaxedAt returns when the policy last lowered its demand for a backup of the overdue guest; zero if it never did.
-func (a *advance) relaxedAt(ctx context.Context) (time.Time, error) {
-	g := a.guest
+func (r *reading) relaxedAt(ctx context.Context) (time.Time, error) {
+	g := r.guest
 	demandOf := func(p *gate.Policy) gate.BackupDemand {
-		return g.Terms.AtLeast(TermsOf(p, a.request.Document(), g.Began.Facts, 0).BackupDemand)
+		return g.Terms.AtLeast(TermsOf(p, r.order.Document(), g.Began.Facts, 0).BackupDemand)
 	}
 	var ended time.Time
-	for serial := a.policy.Serial(); serial > 0 && (ended.IsZero() || ended.After(g.Day)); serial-- {
-		loaded, err := engine.LoadPolicy(ctx, a.cfg.Store, serial)
+	for serial := r.policy.Serial(); serial > 0 && (ended.IsZero() || ended.After(g.Day)); serial-- {
+		loaded, err := engine.LoadPolicy(ctx, r.reader.cfg.Store, serial)
 		if err != nil {
 			return time.Time{}, err
 		}
 		if !ended.IsZero() {
 			earlier, rejected := gate.Compile(loaded.Policy, serial)
-			if present := demandOf(a.policy); rejected != nil || present.AtLeast(demandOf(earlier)) != present {
+			if present := demandOf(r.policy); rejected != nil || present.AtLeast(demandOf(earlier)) != present {
 				return ended, nil //nolint:nilerr // if its demand is unknown, people get more time
 			}
 		}

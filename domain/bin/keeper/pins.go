@@ -272,20 +272,20 @@ func (k *Keeper) gatherPins(ctx context.Context, vmid int, entry pinEntry) (*pin
 
 // BackupRisk says why a job may prune the earlier backups of a guest in the recycle bin; empty if none can. Plan is that of the
 // guest's order. Only the leader knows why a try has failed.
-func (k *Keeper) BackupRisk(ctx context.Context, g bin.Guest, plan op.Plan) string {
+func (rd *Reader) BackupRisk(ctx context.Context, g bin.Guest, plan op.Plan) string {
 	if !g.Removed() || g.State == bin.StateDestroying || !plan.MayLoseBackups() {
 		return ""
 	}
 
 	vmid := g.Order.Target.Owner()
-	record, _ := k.pins.record.Read(ctx) // after an error, this is the last state that was read
+	record, _ := rd.pins.record.Read(ctx) // after an error, this is the last state that was read
 	if pins := record.Of(vmid); pins.AreSetFor(g) {
 		return pins.Risk
 	}
 
 	var why string
-	if k.cfg.Engine.Leadership().Leads {
-		k.pins.locked(func() { why = cmp.Or(k.pins.blocked.why, k.pins.entries[vmid].retry.why) })
+	if rd.cfg.Leader.Leadership().Leads {
+		rd.pins.locked(func() { why = cmp.Or(rd.pins.blocked.why, rd.pins.entries[vmid].retry.why) })
 	}
 	if why == "" {
 		return "a backup job may prune its earlier backups, because writ hasn't protected them yet"
@@ -298,18 +298,18 @@ const pinsEnd = "the temporary protection of its earlier backups ends, so the ne
 	"protect those that you need in Proxmox VE"
 
 // pinsEndText returns pinsEnd for a kept guest until its pins are lifted for good; otherwise it is empty.
-func (k *Keeper) pinsEndText(ctx context.Context, g bin.Guest) string {
+func (rd *Reader) pinsEndText(ctx context.Context, g bin.Guest) string {
 	if g.Order.SetAside == "" {
 		return ""
 	}
-	record, _ := k.pins.record.Read(ctx) // as above
+	record, _ := rd.pins.record.Read(ctx) // as above
 	pins := record.Of(g.Order.Target.Owner())
 	if pins.SetAside != g.Order.SetAside || len(pins.Places) == 0 {
 		return ""
 	}
 
 	if pins.State == bin.PinsPending { // every pin may have failed
-		pinned, err := g.PinnedUntil(ctx, k.cfg.Store, g.At.Add(hostTimeout))
+		pinned, err := g.PinnedUntil(ctx, rd.cfg.Store, g.At.Add(hostTimeout))
 		if err == nil && len(pinned) == 0 {
 			return ""
 		}

@@ -70,13 +70,13 @@ type claim struct {
 }
 
 // lanesOf returns the storages that a guest's destroy works on.
-func (k *Keeper) lanesOf(ctx context.Context, g bin.Guest) (all []lane) {
-	listed, _ := bin.LoadDisks(ctx, k.cfg.Store, g.Order.Target.Owner(), g.Began.Since) // without the list, every storage counts as shared
+func (rd *Reader) lanesOf(ctx context.Context, g bin.Guest) (all []lane) {
+	listed, _ := bin.LoadDisks(ctx, rd.cfg.Store, g.Order.Target.Owner(), g.Began.Since) // without the list, every storage counts as shared
 	for _, d := range g.Order.Disks {
 		var l lane
 		l.storage, _, _ = strings.Cut(d.ID, ":")
 		if slices.ContainsFunc(listed, func(d bin.ListedDisk) bool { return d.Node != "" && strings.HasPrefix(d.ID, l.storage+":") }) {
-			l.node = k.nodeOf(g)
+			l.node = rd.nodeOf(g)
 		}
 		all = append(all, l)
 	}
@@ -172,26 +172,26 @@ func (a *advance) inQueueBatch(ctx context.Context) context.Context {
 }
 
 // seemsQueued reports whether a guest is waiting for another destroy on its storages. It is for standbys, and only reads the ledger.
-func (k *Keeper) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bool {
+func (rd *Reader) seemsQueued(ctx context.Context, g bin.Guest, now time.Time) bool {
 	if g.State != bin.StateDue || !g.InBin() {
 		return false
 	}
-	seen := k.busyLanes.Load()
+	seen := rd.busyLanes.Load()
 	if seen == nil || now.Sub(seen.since).Abs() >= busyLanesFor {
-		seen = &claim{lanes: k.readBusyLanes(ctx, now), since: now}
-		k.busyLanes.Store(seen)
+		seen = &claim{lanes: rd.readBusyLanes(ctx, now), since: now}
+		rd.busyLanes.Store(seen)
 	}
-	return slices.ContainsFunc(k.lanesOf(ctx, g), func(l lane) bool { return slices.ContainsFunc(seen.lanes, l.overlaps) })
+	return slices.ContainsFunc(rd.lanesOf(ctx, g), func(l lane) bool { return slices.ContainsFunc(seen.lanes, l.overlaps) })
 }
 
 // readBusyLanes returns the storages on which destroys are running. If a read fails, the queued guests are shown as held instead.
-func (k *Keeper) readBusyLanes(ctx context.Context, now time.Time) (all []lane) {
+func (rd *Reader) readBusyLanes(ctx context.Context, now time.Time) (all []lane) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	streams, _ := k.cfg.Views.Guests(ctx)
+	streams, _ := rd.cfg.Views.Guests(ctx)
 	for _, stream := range streams {
-		if g, err := k.Load(ctx, stream); err == nil && g.State == bin.StateDestroying && now.Sub(g.At) < stuckAfter {
-			all = append(all, k.lanesOf(ctx, g)...)
+		if g, err := rd.Load(ctx, stream); err == nil && g.State == bin.StateDestroying && now.Sub(g.At) < stuckAfter {
+			all = append(all, rd.lanesOf(ctx, g)...)
 		}
 	}
 	return all

@@ -14,31 +14,35 @@ const leaderGracePeriod = time.Minute
 
 // shownEntry returns why a guest isn't moving on, for readers. A standby's cache is empty, or from a term that is over. So a
 // standby asks [bin.Next] what the leader would do by the ledger alone, and carries out nothing.
-func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
-	lead := k.cfg.Engine.Leadership()
+func (rd *Reader) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
+	lead := rd.cfg.Leader.Leadership()
 	if lead.Leads {
-		return k.cachedGuest(g.Stream)
+		return rd.cachedGuest(g.Stream)
 	}
 	canBeHeld := g.State == bin.StateEntering || g.State == bin.StateDue || g.State == bin.StateLeaving
 	if !canBeHeld {
 		return guestEntry{}
 	}
 
-	a := &advance{Keeper: k, guest: g}
-	if err := a.gatherLedger(ctx); err != nil {
+	read := &reading{reader: rd, guest: g}
+	order, err := rd.cfg.Orders.Order(ctx, g.Request)
+	if err == nil {
+		err = read.gatherLedger(ctx, order)
+	}
+	if err != nil {
 		return guestEntry{why: op.Because(err.Error())}
 	}
 
-	now := k.cfg.Clock.Now()
-	step := bin.Next(g, a.look, a.terms, now)
+	now := rd.cfg.Clock.Now()
+	step := bin.Next(g, read.look, read.terms, now)
 	if step.Do == bin.Idle || step.Routine {
-		return guestEntry{why: op.Because(step.Why), fencedUntil: a.look.FencedUntil}
+		return guestEntry{why: op.Because(step.Why), fencedUntil: read.look.FencedUntil}
 	}
-	if k.seemsQueued(ctx, g, now) {
-		return guestEntry{queuedFor: k.lanesOf(ctx, g)}
+	if rd.seemsQueued(ctx, g, now) {
+		return guestEntry{queuedFor: rd.lanesOf(ctx, g)}
 	}
 
-	switch found, _ := journal.LoadObstacle(ctx, k.cfg.Store, g.Request, g.At); {
+	switch found, _ := journal.LoadObstacle(ctx, rd.cfg.Store, g.Request, g.At); {
 	case found.NeedsBackup:
 		return guestEntry{why: op.Because(found.Why), backup: &bin.Backup{At: found.At, Lacks: found.Why}}
 	case found.Why != "":

@@ -58,9 +58,9 @@ const OtherMarksRemain = "it still has the recycle bin's marks from another remo
 	"remove its protection and the line in its notes in Proxmox VE"
 
 // WaitOf returns the wait of a guest.
-func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
-	entry := k.shownEntry(ctx, g)
-	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g), RetryAt: entry.retryAt}
+func (rd *Reader) WaitOf(ctx context.Context, g bin.Guest) *Wait {
+	entry := rd.shownEntry(ctx, g)
+	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: rd.nodeOf(g), RetryAt: entry.retryAt}
 	w.Failures, w.Slip, w.Detaching = entry.failures, time.Duration(g.Slip)*time.Second, g.Detaching != nil
 	w.LockedByBackup = entry.why.On(op.FieldBackupWait)
 	if g.Began != nil {
@@ -85,7 +85,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		says = append(says, entry.why.Text)
 	case bin.StateLeaving:
 		says = append(says, entry.why.Text)
-		if k.cfg.Clock.Now().Before(entry.fencedUntil) {
+		if rd.cfg.Clock.Now().Before(entry.fencedUntil) {
 			w.ProtectedUntil = entry.fencedUntil // only shown; bin.Next decides by the fences on record
 		}
 	case bin.StateKept:
@@ -96,7 +96,7 @@ func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
 		if entry.otherMarks {
 			says = append(says, OtherMarksRemain)
 		}
-		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText(), k.pinsEndText(ctx, g))
+		says = append(says, g.Left.LostText(g.Order.Target.Owner()), g.Left.SuccessorText(), g.Left.UncoveredText(), rd.pinsEndText(ctx, g))
 	}
 
 	join := func(texts ...string) string {
@@ -119,8 +119,8 @@ type Progress struct {
 }
 
 // ProgressOf returns what the keeper has last found out about a guest.
-func (k *Keeper) ProgressOf(ctx context.Context, g bin.Guest) Progress {
-	entry := k.shownEntry(ctx, g)
+func (rd *Reader) ProgressOf(ctx context.Context, g bin.Guest) Progress {
+	entry := rd.shownEntry(ctx, g)
 	p := Progress{Backup: entry.backup, RetryAt: entry.retryAt, Queued: entry.queuedFor != nil}
 	if entry.held && g.State != bin.StateDestroying {
 		p.Obstacle, p.Since, p.HasClones = entry.why, entry.heldAt, len(entry.clones) > 0
@@ -131,28 +131,28 @@ func (k *Keeper) ProgressOf(ctx context.Context, g bin.Guest) Progress {
 }
 
 // IsListed reports whether the host's last list of guests has a VMID. Only the leader knows that.
-func (k *Keeper) IsListed(vmid int) (listed, known bool) {
-	leads := k.cfg.Engine.Leadership().Leads
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	_, listed = k.watch.guests[vmid]
-	return listed && leads, k.watch.guests != nil && leads
+func (rd *Reader) IsListed(vmid int) (listed, known bool) {
+	leads := rd.cfg.Leader.Leadership().Leads
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	_, listed = rd.watch.guests[vmid]
+	return listed && leads, rd.watch.guests != nil && leads
 }
 
 // nodeOf returns where a guest was last seen. Only the leader watches the host.
-func (k *Keeper) nodeOf(g bin.Guest) string {
+func (rd *Reader) nodeOf(g bin.Guest) string {
 	if g.Order.Target.Guest == nil {
 		return ""
 	}
-	if node := k.cachedGuest(g.Stream).node; node != "" && k.cfg.Engine.Leadership().Leads {
+	if node := rd.cachedGuest(g.Stream).node; node != "" && rd.cfg.Leader.Leadership().Leads {
 		return node
 	}
 	return cmp.Or(g.Check.Node, g.Order.Target.Node)
 }
 
 // LacksBackup reports whether the last search has found no backup of a guest that needs one. Only the leader searches.
-func (k *Keeper) LacksBackup(g bin.Guest) bool {
-	b := k.cachedGuest(g.Stream).backup
+func (rd *Reader) LacksBackup(g bin.Guest) bool {
+	b := rd.cachedGuest(g.Stream).backup
 	foundNone := b != nil && b.None
-	return foundNone && g.State.Active() && k.cfg.Engine.Leadership().Leads
+	return foundNone && g.State.Active() && rd.cfg.Leader.Leadership().Leads
 }

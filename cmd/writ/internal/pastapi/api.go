@@ -106,8 +106,8 @@ func (l *Ledger) assemble(ctx context.Context) error {
 	}
 
 	views := l.deskViews(client.NewBook(who, l.store, then, func() uint64 { return 0 }), then.Now)
-	desk := request.NewDesk(who, l.store, then, policy, idle, noHost{}, views, orders, noService{rollbacks}, request.Options{Bin: true})
-	standingDesk := standing.NewDesk(who, l.store, then, policy, idle, noHost{}, orders, noService{})
+	requestReader := request.NewReader(who, l.store, then, policy, idle, views, orders, func() request.Rollbacks { return rollbacks })
+	standingReader := standing.NewReader(who, l.store, then, policy, orders, noGateway)
 	api, err := httpapi.New(httpapi.Config{
 		Engine: idle, Ledger: l.store, StoreName: storeName, Queue: recoveryqueue.New(inFlight.data), QueueLag: inFlight.Lag,
 		Callers: route.AuthConfig{Passkeys: signin.NewPasskeys(l.store, then, "", who.Site.Audience())},
@@ -117,8 +117,9 @@ func (l *Ledger) assemble(ctx context.Context) error {
 			Refusals: refusalview.Reader(refused.Runner), OtherGateways: l.gateways.Missing,
 		},
 		Settlements: settlement.NewBook(settlement.Config{Identity: who, Store: l.store, Clock: then, Policy: policy.Current}),
-		Requests:    deskWithoutHost{desk}, StandingOrders: standingDesk, Policy: policy.Current, LastUses: keys.LastUses,
-		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now, Situation: standingDesk.Situation,
+		Requests:    pastRequests{requestReader}, StandingOrders: pastStandingOrders{standingReader},
+		Policy: policy.Current, LastUses: keys.LastUses, Situation: standingReader.Situation,
+		Audience: who.Site.Audience(), Log: slog.New(slog.DiscardHandler), Now: then.Now,
 		Leftovers: &leftover.Book{List: func(ctx context.Context) ([]leftover.Disk, error) {
 			if !l.hasResidue {
 				return nil, nil // this saves building the slowest view
