@@ -372,7 +372,7 @@ func TestKeylessOpFailures(t *testing.T) {
 			op.BackupCreate, func(g *op.Observed) { g.Type = op.LXC }, 412, "precondition", "none", "lxc guest 105",
 		},
 		"without quorum": {
-			op.BackupCreate, func(g *op.Observed) { g.Quorate = false }, 503, "interrupted", "none", "not quorate",
+			op.BackupCreate, func(g *op.Observed) { g.Quorate = false }, 503, "interrupted", "none", "has no quorum",
 		},
 		"a node that is down": {
 			op.SnapshotCreate, func(g *op.Observed) { g.NodeOnline = false }, 503, "interrupted", "none", "not online",

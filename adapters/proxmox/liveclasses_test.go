@@ -285,7 +285,7 @@ func TestLiveFence(t *testing.T) {
 			t.Fatal(err)
 		}
 		proxmoxtest.WantFence(t, f, false, false,
-			"nothing at the host holds back a request of class "+string(class), "may still be waiting on node")
+			"nothing at the host holds back a call of class "+string(class), "may still be waiting on node")
 		if f.Digest != "" {
 			t.Errorf("digest: got %s, want none: the guest is not protected", f.Digest)
 		}

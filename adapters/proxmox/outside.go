@@ -44,7 +44,7 @@ func (h *Host) PresentGuests(ctx context.Context) ([]outside.Guest, error) {
 func (h *Host) IsVMIDTaken(ctx context.Context, vmid int) (bool, error) {
 	status, err := h.VMIDStatus(ctx, "", vmid)
 	if err == nil && !status.Quorate {
-		err = errors.New("no node of a quorate cluster can say whether a guest still exists")
+		err = errors.New("no node that has a quorum can say whether a guest still exists")
 	}
 	return !status.Free, err
 }

@@ -169,7 +169,7 @@ func TestQuorumIsRequired(t *testing.T) {
 		t.Helper()
 		got := r.Obstacles(in)
 		if !slices.ContainsFunc(got, func(why string) bool {
-			return why == "quorum: the cluster is not quorate; nothing is launched until it is"
+			return why == "quorum: the cluster has no quorum; nothing runs until it has one"
 		}) {
 			t.Errorf("%s on %s: got %q, want that nothing is launched until the cluster is quorate", in.Class, in.Target, got)
 		}

@@ -31,7 +31,7 @@ const (
 	Policy      Kind = "policy"      // its file isn't in force
 	Frozen      Kind = "frozen"      // standing orders and the recycle bin
 	Token       Kind = "token"       // expires
-	Protected   Kind = "protected"   // a guest, after a lost request
+	Protected   Kind = "protected"   // a guest, after a lost call
 	Stuck       Kind = "stuck"       // a guest in the recycle bin is stranded
 	Overdue     Kind = "overdue"     // an order has waited for longer than it should
 	Leftover    Kind = "leftover"    // a destroy has left a disk behind

@@ -54,7 +54,7 @@ func OfCorruptOp(o Op) Entry {
 func OfProtected(o Op) Entry {
 	return Entry{
 		Kind: Protected, Subject: o.ID, View: "op/" + o.Nonce,
-		Text: o.Target + " stays protected after a lost request", Remedy: "See writ recovery ls",
+		Text: o.Target + " stays protected after a lost call", Remedy: "See writ recovery ls",
 	}
 }
 

@@ -21,7 +21,7 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 		return record(keepInVoid(o.Voided)), true
 	case l.Keep != nil && o.FenceStands() && !g.InBin():
 		// A void would leave the fence's protection for good. In the recycle bin, the protection goes with the marks.
-		return Step{Why: "it is kept once the protection against a late request is removed", At: now.Add(soon)}, true
+		return Step{Why: "it is kept once the protection against a late call is removed", At: now.Add(soon)}, true
 	case l.Keep != nil && o.State != op.StateSucceeded:
 		return record(l.Keep), true
 	case succeeded && destroying:
@@ -49,7 +49,7 @@ func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, op.Obstacle) {
 	triedAgain := g.InBin() && WasFencedOff(o)
 	switch {
 	case !g.isOwnOp(o):
-		return StrandedRefused, op.Because("another writ was submitted with its nonce")
+		return StrandedRefused, op.Because("another writ was submitted with its number")
 	case voided && expired:
 		return "", op.Obstacle{}
 	case voided:

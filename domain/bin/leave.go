@@ -18,7 +18,7 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	case g.Order.SetAside == "":
 		return record(&MarksRemoved{})
 	case now.Before(l.FencedUntil):
-		why := "it stays protected until " + formatTime(l.FencedUntil) + ", as a lost request to destroy it may still arrive"
+		why := "it stays protected until " + formatTime(l.FencedUntil) + ", as a lost call to destroy it may still arrive"
 		return Step{Why: why, At: l.FencedUntil}
 	case l.Guest == nil:
 		return Step{Do: Read}

@@ -21,7 +21,7 @@ type Look struct {
 	MarkedAt  time.Time // when it got the marks of this stay; zero if that isn't on record
 	Autostart bool      // the op that marked it has turned its autostart off
 	Unmarked  bool      // an op has removed the marks
-	// FencedUntil is the latest time at which a lost request to destroy the guest may still arrive. Only its protection stops that.
+	// FencedUntil is the latest time at which a lost call to destroy the guest may still arrive. Only its protection stops that.
 	FencedUntil time.Time
 
 	// From the ledger: freezes and policies.

@@ -25,7 +25,7 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 		}
 		return s
 	case mayBeFenced:
-		return Step{Why: "a lost request may still arrive, so it waits for a few minutes", At: now.Add(soon)}
+		return Step{Why: "a lost call may still arrive, so it waits for a few minutes", At: now.Add(soon)}
 	case seen == nil:
 		return Step{Do: Read}
 	case seen.NodeOff != "":

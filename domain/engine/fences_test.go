@@ -53,7 +53,7 @@ func (w *world) wantComeBack(d signedop.Document) {
 	w.t.Helper()
 	before := len(w.types(d.Nonce.Stream()))
 	a := w.engine.RunSignedJob(context.Background(), signed(w.t, d))
-	if a.Outcome != job.Unavailable || !strings.Contains(a.Detail, "protected against a late request") {
+	if a.Outcome != job.Unavailable || !strings.Contains(a.Detail, "protected against a late call") {
 		w.t.Errorf("got %s: %s, want the fence as the reason", a.Outcome, a.Detail)
 	}
 	if after := len(w.types(d.Nonce.Stream())); after != before || len(w.refusals()) != 0 {
@@ -92,7 +92,7 @@ func TestWaitingOpIsInterruptedByFence(t *testing.T) {
 		w.wantOutcome(w.runToEnd(signed(t, next)), job.Failed)
 		o := w.op(next.Nonce)
 		if o.Failed.Kind != op.KindInterrupted ||
-			!strings.Contains(o.Failed.Message, "protected against a late request of op "+w.op(d.Nonce).OpID) {
+			!strings.Contains(o.Failed.Message, "protected against a late call of op "+w.op(d.Nonce).OpID) {
 			t.Errorf("got %s: %s, want the fence as the reason", o.Failed.Kind, o.Failed.Message)
 		}
 	})

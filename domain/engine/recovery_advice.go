@@ -112,7 +112,7 @@ func (r *recovery) doubtAbout(o *op.Op) job.Doubt {
 
 	d := p.doubt
 	if p.launchError != "" && p.isUnresolved() && d.Cause != job.CauseSearching { // whose detail is that error
-		d.Detail += ". The request ended with: " + p.launchError
+		d.Detail += ". The call ended with: " + p.launchError
 	}
 	if r.holds[o.Nonce] == 0 {
 		d.NextCheck = p.retryAt

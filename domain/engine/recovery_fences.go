@@ -160,7 +160,7 @@ func (r *recovery) whyProtected(target string) op.Obstacle {
 	case !stands:
 		return op.Obstacle{}
 	case r.cfg.Clock.Now().Before(due):
-		return op.Becausef("writ protects the guest against a late request of operation %s until %s: "+
+		return op.Becausef("writ protects the guest against a late call of operation %s until %s: "+
 			"try again after that", last.opID, due.UTC().Format(time.RFC3339))
 	}
 	return op.Becausef("writ is about to remove its protection of the guest, which operation %s had needed: "+

@@ -58,7 +58,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		// Even if people have lifted the protection: the next attempt would free the VMID, and the late
 		// request could hit the next guest with that number.
 		r.retryLiftAfter(n, wait, "")
-		r.cfg.Log.Info("the guest stays protected for a while, as a lost request may still arrive", "op_id", j.Op().OpID, "pause", wait)
+		r.cfg.Log.Info("the guest stays protected for a while, as a lost call may still arrive", "op_id", j.Op().OpID, "pause", wait)
 		return job.FenceLifted{Lifting: host.Lifting{State: host.NotYet}}
 	}
 
@@ -150,7 +150,7 @@ func (r *recovery) handOverFences(ctx context.Context, t *leader.Term, settled *
 		if o.FenceStands() {
 			h := r.resolutionHeader(t, r.engine.detector.Now(), o)
 			reason := fmt.Sprintf(
-				"people settle op %s on the same guest, whose request may still act, and then remove the protection: %s",
+				"people settle op %s on the same guest, whose call may still act, and then remove the protection: %s",
 				settled.OpID, unprotectCommand(o.Launching))
 			rec, after, err := o.Propose(&op.FenceReleased{Header: h, Reason: reason})
 			if err != nil {

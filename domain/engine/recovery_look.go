@@ -128,7 +128,7 @@ func (l *freshLook) behindFence(ctx context.Context, awaitListing bool) (job.Cau
 	case len(s.Search.UPIDs) > 0:
 		return job.CauseWhichTask, found
 	case f.Err != nil:
-		return job.CauseUnreachable, "the fence could not be raised: " + journal.FitText(f.Err.Error())
+		return job.CauseUnreachable, "a late call could not be blocked: " + journal.FitText(f.Err.Error())
 	case p.Err != nil:
 		return job.CauseUnreachable, "the target could not be read: " + journal.FitText(p.Err.Error())
 	case !f.Fence.Confirmed:
@@ -138,9 +138,9 @@ func (l *freshLook) behindFence(ctx context.Context, awaitListing bool) (job.Cau
 		return job.CauseNoHistory, "the host's history of tasks does not reach far enough to say that none ran: " + joinReasons(s.Search.Reasons)
 	case p.Finding.Evidence.Effect == op.EffectDone:
 		// The protection goes with the guest, and a call that the host had accepted would act on the next guest with that number.
-		return job.CauseLateCall, "the target was removed outside writ after it was fenced: " + joinReasons(p.Finding.Evidence.Reasons)
+		return job.CauseLateCall, "the target was removed outside writ after a late call was blocked: " + joinReasons(p.Finding.Evidence.Reasons)
 	}
-	return job.CauseUnclear, "fenced and no task found"
+	return job.CauseUnclear, "a late call is blocked, no task was found"
 }
 
 // search looks for the attempt's tasks. A task can run for some seconds before it is listed.

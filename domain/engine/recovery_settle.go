@@ -77,7 +77,7 @@ func (r *recovery) settleHeld(
 	}
 	if look.Cause != job.CauseUnclear {
 		// People decide. What may still act is fenced as far as possible.
-		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", advice.Evidence)
+		r.cfg.Log.Warn("an op is being settled although its call or task may still act", "op_id", o.OpID, "why", advice.Evidence)
 	}
 
 	if !ready {
@@ -194,7 +194,7 @@ func (r *recovery) recordVerdict(
 		if err := r.handOverFences(ctx, t, &o); err != nil {
 			return job.Answer{
 				Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
-				Detail: "nothing was settled: the fence of another op on the same target could not be left to people: " +
+				Detail: "nothing was settled: the protection by another op on the same target could not be left to people: " +
 					journal.Redacted(o.Nonce, err) + "; submit the resolution again",
 			}
 		}
@@ -205,7 +205,7 @@ func (r *recovery) recordVerdict(
 	protectedEarlier := o.Fenced != nil && o.Fenced.Protection != nil && !raised.Fence.Gone
 	if settled && effect != op.EffectNone && (raised.Fence.Digest != "" || protectedEarlier) {
 		// The nonce is spent, so no list will show the guest.
-		a.Detail += ". The guest stays protected against a late request. To remove the protection: " + unprotectCommand(o.Launching)
+		a.Detail += ". The guest stays protected against a late call. To remove the protection: " + unprotectCommand(o.Launching)
 	}
 	return a
 }

@@ -115,7 +115,7 @@ func TestRecovery(t *testing.T) {
 		"launching, others removed the guest": {
 			lostBeforeEffect, "",
 			func(w *world) { delete(w.host.Guests, 105) },
-			op.StateLaunching, "", "OpStarted OpLaunching", "removed outside writ after it was fenced", 0,
+			op.StateLaunching, "", "OpStarted OpLaunching", "removed outside writ after a late call was blocked", 0,
 		},
 		"launching, two tasks could be ours": {
 			lostBeforeEffect, "",
@@ -374,8 +374,8 @@ func TestNothingIsLaunchedBeforeFirstScan(t *testing.T) {
 func TestWaitingSaysWhatRecoveryWaitsFor(t *testing.T) {
 	for question, want := range map[string]string{
 		"FindTasks": "the host's tasks could not be searched, asked ",
-		"Fence":     "no task was found, and the fence could not be raised, asked ",
-		"Probe":     "fenced and no task found, and the target could not be read, asked ",
+		"Fence":     "no task was found, and a late call could not be blocked, asked ",
+		"Probe":     "a late call is blocked, no task was found, and the target could not be read, asked ",
 	} {
 		t.Run(question, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

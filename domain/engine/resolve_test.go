@@ -275,7 +275,7 @@ func TestNoEffectNeedsFencedGuest(t *testing.T) {
 				w.host.Finding = found(effect, "as it is now")
 				got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 				w.wantOutcome(got, want)
-				if known := evidenceOf(w, d.Nonce); effect == op.EffectDone && !strings.Contains(known, "removed outside writ after it was fenced: as it is now") {
+				if known := evidenceOf(w, d.Nonce); effect == op.EffectDone && !strings.Contains(known, "removed outside writ after a late call was blocked: as it is now") {
 					t.Errorf("evidence: got %q", known)
 				}
 			})

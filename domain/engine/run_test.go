@@ -81,7 +81,7 @@ func TestAttemptEnds(t *testing.T) {
 		"protected":                    {guest(func(g *op.Observed) { g.Protection = true }), with(refusedLate, "protection")},
 		"locked":                       {guest(func(g *op.Observed) { g.Lock = "backup" }), with(refusedLate, "backup")},
 		"managed by HA":                {guest(func(g *op.Observed) { g.HAManaged = true }), with(refusedLate, "HA")},
-		"no quorum":                    {guest(func(g *op.Observed) { g.Quorate = false }), with(away, "quorate")},
+		"no quorum":                    {guest(func(g *op.Observed) { g.Quorate = false }), with(away, "has no quorum")},
 		"node offline":                 {guest(func(g *op.Observed) { g.NodeOnline = false }), with(away, "online")},
 		"node offline, and renamed": {
 			guest(func(g *op.Observed) { g.NodeOnline, g.Name = false, "db-1" }), with(refusedLate, "expect.name"),

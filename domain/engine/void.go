@@ -131,7 +131,7 @@ func (e *Engine) voidEvents(o op.Op, by, reason string) (_ []op.Event, left stri
 		return nil, ""
 	case o.FenceStands():
 		// No job will lift the protection later, as nothing follows a voided writ.
-		left = "the writ was voided while the guest was protected against a late request. " +
+		left = "the writ was declined while the guest was protected against a late call. " +
 			"Remove the protection in a few minutes: " + unprotectCommand(o.Launching)
 		return []op.Event{&op.FenceReleased{Header: h, Reason: left}, voided}, left
 	}

@@ -69,7 +69,7 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	if !seen.Quorate {
 		// Without quorum the host frees local disks and then can't write the
 		// config: data gone, guest still listed.
-		why = append(why, op.Obstaclef("quorum", "the cluster is not quorate; nothing is launched until it is"))
+		why = append(why, op.Obstaclef("quorum", "the cluster has no quorum; nothing runs until it has one"))
 	}
 	return append(why, obstacles(in, seen)...)
 }

@@ -52,7 +52,7 @@ type Intervals struct {
 	// StaleSurvey is how old the survey may be when the last look begins. In a large cluster, it takes many
 	// seconds to find out who else uses the target's disks.
 	StaleSurvey time.Duration
-	// LiftFence is how long a guest stays protected after its node has refused the token of a lost request. It
+	// LiftFence is how long a guest stays protected after its node has refused the token of a lost call. It
 	// must be longer than any daemon of the host holds an accepted request. 0 leaves the protection to people.
 	LiftFence time.Duration
 }

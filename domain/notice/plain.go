@@ -9,10 +9,10 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// Rewordings returns pairs of a phrase in the record and its everyday wording. Where several match, the first counts.
+// Rewordings returns pairs of a phrase in old records and its everyday wording. Where several match, the first counts.
 //
-// The record keeps its exact terms, and old records can't change. So notices and the web page reword them on display. Only
-// whole phrases are replaced, because a guest can be named fence.
+// Records can't change, so they are reworded on display. Only whole phrases are replaced, because a guest can be named fence. Don't
+// add a pair for a new text: write that in everyday words.
 func Rewordings() []string {
 	return []string{
 		"no node of the quorate cluster", "no node of the cluster",
@@ -97,8 +97,8 @@ var everyday = strings.NewReplacer(Rewordings()...)
 // BeforeReason is a regular expression for the phrases after which a text quotes a person's reason. Such texts are on record, and
 // travel inside errors and other texts, so only the phrase shows that a reason follows. New texts should put a reason in “ and ”.
 const BeforeReason = `“|it was kept at |was kept by |was kept after this was requested: |shutdown was withdrawn: |` +
-	`it was declined: |the request has ended: |taken back(?::| before it ran:| by) |(?:was revoked|are frozen|frozen again) by |` +
-	`refused by \S+: `
+	`(?:it|writ|shutdown) was declined: |it can never run: |the request has ended: |taken back(?::| before it ran:| by) |` +
+	`(?:was revoked|are frozen|frozen again) by |refused by \S+: `
 
 var (
 	beforeReason = regexp.MustCompile(BeforeReason)

@@ -24,6 +24,11 @@ func TestRewordNamesCallsAndVoids(t *testing.T) {
 		"the fence against a late request is raised":  "a late call is being blocked",
 		"nonce: the writ was taken back: wrong guest": "the writ was declined: wrong guest",
 		"taken back before it ran: a lost request":    "it can never run: a lost request",
+
+		// A person's reason follows today's phrases, too.
+		"it can never run: a lost request":                  "it can never run: a lost request",
+		"the writ was declined: a lost request":             "the writ was declined: a lost request",
+		"the guest's shutdown was declined: a lost request": "the guest's shutdown was declined: a lost request",
 	} {
 		if got := notice.Reword(recorded); got != want {
 			t.Errorf("got %q, want %q", got, want)

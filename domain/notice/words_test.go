@@ -139,8 +139,8 @@ func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 			}
 			for node := range ast.Preorder(file) {
 				text, ok := node.(*ast.BasicLit)
-				if ok && strings.Contains(text.Value, " ") && jargon.MatchString(notice.Plain(text.Value)) {
-					t.Errorf("%s: reword %s, or add it to Rewordings", name, text.Value)
+				if ok && strings.Contains(text.Value, " ") && jargon.MatchString(text.Value) {
+					t.Errorf("%s: reword %s", name, text.Value)
 				}
 			}
 		}

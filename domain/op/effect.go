@@ -43,7 +43,7 @@ const (
 	KindRejected FailureKind = "rejected"
 	// KindTaskFailed: the host's task ended with an error.
 	KindTaskFailed FailureKind = "task-failed"
-	// KindNotExecuted: recovery proved that the request never took effect.
+	// KindNotExecuted: recovery proved that the call never took effect.
 	KindNotExecuted FailureKind = "not-executed"
 	// KindGone: others removed the target. No longer recorded, but old ledgers contain it. A request that
 	// the host has already accepted may hit the target's replacement, so such an operation now needs

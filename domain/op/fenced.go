@@ -12,7 +12,7 @@ const (
 	TypeFenceReleased = "OpFenceReleased"
 )
 
-// Fenced records a fence against a late request of the attempt, and what writ must undo later.
+// Fenced records a fence against a late call of the attempt, and what writ must undo later.
 type Fenced struct {
 	Header
 

@@ -35,7 +35,7 @@ func (rd *Reader) endFor(h History, epoch uint64, o *op.Op) Event {
 	case o.Started != nil && o.Started.Standing != nil && !h.isStanding():
 		return &Withdrawn{Header: head, Reason: "a standing order covers it now, so it needs no approval"}
 	case o.Started != nil && o.Started.PayloadSHA256 != h.Made.DocumentSHA256:
-		return &Withdrawn{Header: head, Reason: "another writ was submitted with its nonce, so it can't run any more; ask again"}
+		return &Withdrawn{Header: head, Reason: "another writ was submitted with its number, so it can't run any more; ask again"}
 	case voidedInTime || keptInBin:
 		by := o.Voided.VoidedBy
 		if !bin.IsCaller(by) {

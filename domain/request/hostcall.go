@@ -73,12 +73,12 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	return nil
 }
 
-// CheckFences returns an error while a guest's protection may still stop a lost request. The engine only knows the fences of ops
+// CheckFences returns an error while a guest's protection may still stop a lost call. The engine only knows the fences of ops
 // that people haven't settled or voided.
 func (d *Desk) CheckFences(ctx context.Context, vmid int) error {
 	until, err := d.keeper.FencedUntil(ctx, vmid, &op.Op{})
 	if err == nil && d.cfg.Clock.Now().Before(until) {
-		return unavailable("the guest stays protected until %s, as a lost request may still arrive: try again after that",
+		return unavailable("the guest stays protected until %s, as a lost call may still arrive: try again after that",
 			until.UTC().Format(time.RFC3339))
 	}
 	return err

@@ -43,7 +43,7 @@ func (d *Desk) confirmKept(ctx context.Context, h History) error {
 		return keeper.TooLate(g)
 	case g.State.Active():
 		return refused(reasonNotOpen, "", "this request can't run any more, but %s still waits, for request %s: "+
-			"to keep it, withdraw that one, or run writ keep", g.Name(), g.Request.Short())
+			"to keep it, decline that one, or run writ keep", g.Name(), g.Request.Short())
 	}
 
 	return refused(reasonNotOpen, "", "this request can't run any more, but no keep of its guest is on record, so other requests "+

@@ -138,7 +138,7 @@ func (r Request) runsOnItsDay() string {
 	if r.StandingOrder != "" {
 		return "it was removed " + r.UnderStandingOrder() + ". It is destroyed on its day, unless it is kept"
 	}
-	return "enough people have signed. It runs on its day, unless it is withdrawn"
+	return "enough people have signed. It runs on its day, unless it is declined"
 }
 
 func (r *Request) addEnd(end Event, approved bool) {

@@ -127,7 +127,7 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why op.Obstacl
 	case stop.State == op.StateVoided && stop.Voided.VoidedBy == bin.ByStop:
 		why = op.Because(stop.Voided.Reason)
 	case stop.State == op.StateVoided:
-		why = op.Because("the guest's shutdown was withdrawn: " + stop.Voided.Reason)
+		why = op.Because("the guest's shutdown was declined: " + stop.Voided.Reason)
 	case stop.State == op.StateFailedClean && stop.Failed.Kind == op.KindPrecondition: // force wouldn't help
 		why = op.Becausef("the guest's shutdown has failed: %s; make a new request", stop.Failed.Message)
 	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:

@@ -55,7 +55,7 @@ func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 	case g.State.Active():
 		// This may be a late repetition, which must not end the newer wait.
 		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: "+
-			"to keep it, withdraw that one, or run writ keep",
+			"to keep it, decline that one, or run writ keep",
 			g.Name(), g.Request.Short())
 	}
 	return false, nil

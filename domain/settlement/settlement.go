@@ -87,7 +87,7 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 		return Resolution{}, refused(gate.Malformed, err.Error())
 	}
 	if u.Nonce() != n {
-		return Resolution{}, refused(gate.Malformed, "nonce: the resolution is about another operation")
+		return Resolution{}, refused(gate.Malformed, "the resolution is about another operation")
 	}
 	if r, why := gate.CheckResolution(now, policy, b.cfg.Identity.Site, u.UnverifiedResolution()); r != "" {
 		return Resolution{}, refused(r, why)

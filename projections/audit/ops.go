@@ -222,7 +222,7 @@ func (w *opsAuditor) checkPrompt(ev *eventstore.Recorded, s *opState) {
 	if late := launch.LateBy(&s.op); late > launch.PromptTask && s.op.Succeeded.Resolution == nil {
 		w.find(TaskDiffers, ev, s.op.OpID,
 			fmt.Sprintf("a task that began within %s of the last look at the target, or a signed resolution", launch.PromptTask),
-			fmt.Sprintf("it began %s after: the request was held up, and may have found another target", late))
+			fmt.Sprintf("it began %s after: the call was held up, and may have found another target", late))
 	}
 }
 

@@ -42,7 +42,7 @@ const UsualRecovery = 5 * time.Minute
 func Unanswered(inFlight []Item, now time.Time, whoLeads string) (all []job.Answer) {
 	for _, it := range inFlight {
 		if it.Obstacle == nil && it.State == op.StateLaunching && now.Sub(it.Since) > UsualRecovery {
-			all = append(all, it.indeterminate("no answer to its request is on record: ask the leader what recovery has found ("+whoLeads+")"))
+			all = append(all, it.indeterminate("no answer to its call is on record: ask the leader what recovery has found ("+whoLeads+")"))
 		}
 	}
 	return all

@@ -109,13 +109,13 @@ func (r row) why() string {
 	case r.State == op.StateStarted:
 		return "claimed; nothing was sent to the host yet"
 	case r.State == op.StateLaunching:
-		return "announced; the request may be in transit, and no task is recorded yet"
+		return "announced; the call may be in transit, and no task is recorded yet"
 	case r.State == op.StateTaskRunning && r.UPID == "":
 		return "the host carried it out immediately; the effect is not verified yet"
 	case r.State == op.StateTaskRunning:
 		return "the host's task has started; its end is not recorded yet"
 	case r.fenceStands():
-		return "ended without an effect; the fence against its request is not released yet"
+		return "ended without an effect; the guard against its call is not released yet"
 	case r.awaitsVoid():
 		return "ended without an effect after it was declined; its void is not recorded yet"
 	}

@@ -142,7 +142,7 @@ func (s *Story) Launching() eventstore.Recorded {
 	})
 }
 
-// Fenced records that a fence against a late request stands.
+// Fenced records that a fence against a late call stands.
 func (s *Story) Fenced() eventstore.Recorded {
 	s.t.Helper()
 	return s.Append(&op.Fenced{Header: s.Header(), VoidAt: s.now, Protection: &op.Protection{Before: "d0", After: "d1"}})

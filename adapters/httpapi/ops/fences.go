@@ -69,7 +69,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		case leave:
 			g.Detail = o.Released.Reason
 		case g.Detail == "":
-			g.Detail = fmt.Sprintf("the guest is protected against a late request of op %s; the leader will lift the protection", o.OpID)
+			g.Detail = fmt.Sprintf("the guest is protected against a late call of op %s; the leader will lift the protection", o.OpID)
 		}
 		guests = append(guests, g)
 	}
@@ -87,7 +87,7 @@ func (a *recoveryAPI) nextInBin(ctx context.Context, o *op.Op) (string, error) {
 	case g.State == bin.StateStranded:
 		return "the guest stays in the recycle bin until you request its destroy again, or keep it", nil
 	case g.IsHeld() && isOrder && bin.WasFencedOff(o):
-		return "the guest stays in the recycle bin, and writ tries its destroy again once the lost request can't arrive any more", nil
+		return "the guest stays in the recycle bin, and writ tries its destroy again once the lost call can't arrive any more", nil
 	}
 	return "this writ won't run again; writ bin ls shows what becomes of the guest", nil
 }

@@ -310,7 +310,7 @@ func detailOf(o *status.Op) string {
 	case status.Started:
 		return "claimed; nothing was sent to the host yet"
 	case status.Launching:
-		return "announced; the request may be in transit, and no task is recorded yet"
+		return "announced; the call may be in transit, and no task is recorded yet"
 	case status.TaskRunning:
 		if o.UPID == "" {
 			return "the host carried it out immediately; the effect is not verified yet"

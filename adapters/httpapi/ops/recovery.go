@@ -38,7 +38,7 @@ type Recovery struct {
 
 	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What was destroyed outside writ in the last seven days, newest first."`
 
-	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late request, after their operation ended without an effect. The operation can't run again until the protection is lifted."`
+	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late call, after their operation ended without an effect. The operation can't run again until the protection is lifted."`
 
 	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }
@@ -295,13 +295,13 @@ func whatToCheck(o *op.Op) []string {
 
 	if o.State == op.StateLaunching {
 		steps = append(steps, fmt.Sprintf(
-			"whether the request may still be pending on node %s: until you can rule that out, the effect is unknown",
+			"whether the call may still be pending on node %s: until you can rule that out, the effect is unknown",
 			l.Node,
 		))
 		if o.Started.Intent.About().Requests[l.Target.Kind()].Protection != class.Ignored {
 			steps = append(
 				steps,
-				"its protection: recovery sets it (protection=1), so that a late request does nothing. "+
+				"its protection: recovery sets it (protection=1), so that a late call does nothing. "+
 					"Leave it on until the op is settled",
 			)
 		}

@@ -26,7 +26,7 @@ func (a *api) correctSubmission(ctx context.Context, ans job.Answer, envelope []
 // whyNoOp explains a nonce without an op.
 func (a *api) whyNoOp() string {
 	if isRestored(a.Orders) {
-		return "no op with this nonce is on record, but writ was restored from a backup: writ applied says whether it may have run"
+		return "no such operation is on record, but writ was restored from a backup: writ applied says whether it may have run"
 	}
-	return "no op with this nonce is on record: it was never claimed"
+	return "no such operation is on record: it was never claimed"
 }

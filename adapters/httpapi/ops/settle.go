@@ -94,7 +94,7 @@ func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOu
 
 	// The gate rejects malformed resolutions, and records that. A resolution for another op is the caller's mistake.
 	if u, err := signedop.ParseResolution(raw); err == nil && u.Nonce() != n {
-		p := route.NewProblem(http.StatusConflict, route.Conflict, "nonce: the resolution is about op "+u.Nonce().Short()+", not about "+
+		p := route.NewProblem(http.StatusConflict, route.Conflict, "the resolution is about op "+u.Nonce().Short()+", not about "+
 			n.Short()+"; nothing was changed")
 		p.NonceShort = n.Short()
 		return nil, p
@@ -156,7 +156,7 @@ func tooLate(n op.Nonce, a job.Answer) *route.Problem {
 	case job.Succeeded, job.AlreadyApplied, job.Failed:
 		p = route.NewProblem(
 			http.StatusConflict, "nonce-spent",
-			subject+" has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". "+result,
+			subject+" has ended, and it can never run again: "+route.Clip(a.Detail)+". "+result,
 		)
 	}
 	p.Lasting = a.Lasting

@@ -244,7 +244,7 @@ func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
 // protect adds the privilege to protect guests. A class needs it if a fence can stop its requests.
 func (n *needs) protect(c op.Class, reach Reach) {
 	for object, propagates := range reach.guestObjects() {
-		n.addRequired(need(object, "VM.Config.Options", propagates, "protect a guest against a late request"), c)
+		n.addRequired(need(object, "VM.Config.Options", propagates, "protect a guest against a late call"), c)
 	}
 }
 

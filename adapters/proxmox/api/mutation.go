@@ -215,7 +215,7 @@ func (m Mutation) onWire() (op.Request, url.Values) {
 // liftsOwn allows removing a protection only from the exact configuration that a fence has left.
 func (m Mutation) liftsOwn(path string) error {
 	if !DigestForm.MatchString(m.Scope.Fenced) {
-		return errors.New("no fence has protected the guest")
+		return errors.New("writ has not protected the guest")
 	}
 	own := Exactly(m.Scope.Fenced)
 	if err := m.is(http.MethodPut, path+"/config", Params{"digest": own, "protection": Exactly("0")}, nil); err == nil {

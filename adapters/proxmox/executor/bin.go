@@ -22,7 +22,7 @@ func inBin(t Attempt) bool { return t.Class == op.GuestDestroy && t.Seen.Protect
 func (h *Launcher) openBin(ctx context.Context, t Attempt, p *tokenIssuer) error {
 	if p == nil {
 		return host.Definite(errors.New(
-			"the guest is in the recycle bin, and nothing can hold back a lost request to destroy it " +
+			"the guest is in the recycle bin, and nothing can hold back a lost call to destroy it " +
 				"without a service user (host.proxmox.user)"))
 	}
 	if err := openBin(ctx, h.Connection, t); err != nil {

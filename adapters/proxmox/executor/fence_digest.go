@@ -37,13 +37,13 @@ func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence
 		refused := api.AsStatus(last) != nil && !inventory.IsConfigConflict(last) // such as a lock, or a missing right
 		switch {
 		case hasOwnLine, changedByFence:
-			const why = "the guest's configuration was changed, so the request no longer matches it"
+			const why = "the guest's configuration was changed, so the call no longer matches it"
 			return host.Fence{Confirmed: true, Digest: now.Digest, Reasons: []string{why}}, nil
 		case !at.Found || changed:
-			const why = "others have changed the guest's configuration, so the request no longer matches it"
+			const why = "others have changed the guest's configuration, so the call no longer matches it"
 			return host.Fence{Confirmed: true, Gone: !at.Found, Reasons: []string{why}}, nil
 		case try == protectTries, errors.Is(last, errPending), refused:
-			why := fmt.Sprintf("the guest's configuration could not be changed, so the request may still match it: %v", last)
+			why := fmt.Sprintf("the guest's configuration could not be changed, so the call may still match it: %v", last)
 			return host.Fence{Reasons: []string{why}}, ctx.Err()
 		}
 

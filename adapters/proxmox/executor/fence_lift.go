@@ -30,7 +30,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 		case l.State != 0:
 			return l, nil
 		case written:
-			reason := "the fence was lifted, and the guest was protected again right after it. To remove the protection: "
+			reason := "writ removed its protection, and the guest was protected again right after it. To remove the protection: "
 			return host.Lifting{State: host.LeftToPeople, Reason: reason + unprotectCommand(now, own)}, nil
 		}
 
@@ -91,9 +91,9 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 	case err != nil:
 		return op.Observed{}, host.Lifting{}, err
 	case !state.Quorate || !state.Online[now.Node]:
-		return op.Observed{}, host.Lifting{}, fmt.Errorf("node %s is not part of a quorate cluster", now.Node)
+		return op.Observed{}, host.Lifting{}, fmt.Errorf("node %s has no quorum", now.Node)
 	case !now.Protection && own != nil && now.Digest == own.Before:
-		return says(host.Lifted, "the guest's protection was taken back, and its configuration is as it was before the fence")
+		return says(host.Lifted, "the guest's protection was taken back, and its configuration is as it was before")
 	case !now.Protection:
 		return says(host.Lifted, "the guest is not protected any more")
 	case now.Lock != "" && now.Lock != "destroyed":
@@ -104,11 +104,11 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 			unprotectCommand(now, own))
 	case own == nil:
 		return says(host.LeftToPeople,
-			"nothing on record says that this fence has protected the guest, so someone may want it protected. "+
+			"nothing on record says that writ has protected the guest, so someone may want it protected. "+
 				"To remove the protection: %s", unprotectCommand(now, nil))
 	case !now.HasDigest(own.After):
 		return says(host.LeftToPeople,
-			"the guest's configuration is not the one that the fence had left, so someone may want it protected. "+
+			"the guest's configuration is not the one that writ had left, so someone may want it protected. "+
 				"To remove the protection: %s",
 			unprotectCommand(now, own))
 	}

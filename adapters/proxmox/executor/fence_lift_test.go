@@ -75,7 +75,7 @@ func TestOnlyTheFencesOwnProtectionIsLifted(t *testing.T) {
 	}{
 		"protected by others before": {
 			edit(map[string]string{"protection": "1"}), none, host.LeftToPeople,
-			"nothing on record says that this fence has protected the guest, so someone may want it protected. To remove the protection: qm set 107 --delete protection",
+			"nothing on record says that writ has protected the guest, so someone may want it protected. To remove the protection: qm set 107 --delete protection",
 			true,
 		},
 		"changed by others since": {

@@ -78,7 +78,7 @@ func (f *fencing) isProtected(ctx context.Context, config *inventory.GuestConfig
 		return false
 	}
 	f.digest = config.Seen.Digest
-	f.addReason("the guest is protected (protection=1); the fence stands while it stays so")
+	f.addReason("the guest is protected (protection=1); that blocks a late call")
 	if rest, planned := f.recorded.Planned(); planned && f.written && sameWithoutProtection(config, rest) {
 		f.protection = &op.Protection{Before: f.recorded.Before, After: f.digest, Line: f.recorded.Line}
 	}
@@ -163,7 +163,7 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		return inventory.GuestConfig{}, false
 	case !where.Found:
 		f.gone = true
-		f.addReason("there is no guest to protect: a request already past the check of its token "+
+		f.addReason("there is no guest to protect: a call already past the check of its token "+
 			"could hit the next guest with VMID %d", f.attempt.Guest.VMID)
 		return inventory.GuestConfig{}, false
 	}
@@ -175,7 +175,7 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		f.addReason("writ can't check whether node %s has a quorum, so the guest was not protected: %v", now.Node, err)
 		return inventory.GuestConfig{}, false
 	case !state.Quorate || !state.Online[now.Node]:
-		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; "+
+		f.addReason("node %s has no quorum: nothing can be written there and nothing is proven; "+
 			"try again when it is back", now.Node)
 		return inventory.GuestConfig{}, false
 	case now.Lock == "destroyed":

@@ -86,7 +86,7 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 		f.addReason("the host reads the protection of a container before it takes the lock of its configuration, "+
 			"and not again: a %s that waits in between is not held back, and one may still be waiting on node %s", t.Class, t.Node)
 	case !t.ByRoot:
-		f.addReason("nothing at the host holds back a request of class %s that had passed the check of its token, "+
+		f.addReason("nothing at the host holds back a call of class %s that had passed the check of its token, "+
 			"and one may still be waiting on node %s", t.Class, t.Node)
 	}
 
@@ -114,11 +114,11 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 func (f *fencing) revokeToken(ctx context.Context) bool {
 	switch {
 	case f.attempt.ByRoot:
-		f.addReason("the request was sent with a ticket of %s, which can't be made void: "+
+		f.addReason("the call was sent with a ticket of %s, which can't be made void: "+
 			"one still waiting on node %s would wipe whatever disk is at %s then", api.RootUser, f.attempt.Node, f.attempt.Target.Disk)
 		return false
 	case f.attempt.Token.Name == "":
-		f.addReason("the request was sent with a token that others use too, so it can't be made void: "+
+		f.addReason("the call was sent with a token that others use too, so it can't be made void: "+
 			"a request still waiting on node %s can take effect once nothing protects the target", f.attempt.Node)
 		return false
 	case f.attempt.Token.Untouchable != "":

@@ -93,7 +93,7 @@ func TestFenceOfANodeThatIsCutOff(t *testing.T) {
 	r.Node("pve1", pvesim.NodeControl{Quorate: new(false)})
 	f := r.Fence(l)
 	proxmoxtest.WantFence(t, f, false, false, "not known to refuse",
-		"still shows the token as valid", "end of its lease", "not part of a quorate cluster")
+		"still shows the token as valid", "end of its lease", "has no quorum")
 	if f.Digest != "" {
 		t.Errorf("digest: got %s, want none: the guest was not protected", f.Digest)
 	}
@@ -173,7 +173,7 @@ func TestFenceParts(t *testing.T) {
 			r.Host.SyncTimeout = 20 * time.Millisecond
 			r.Node("pve1", pvesim.NodeControl{Quorate: new(false)})
 			r.Node("pve2", pvesim.NodeControl{Quorate: new(false)})
-		}, false, false, "no node of a quorate cluster", "live"},
+		}, false, false, "no node that has a quorum", "live"},
 		{"the token was deleted", func(r *proxmoxtest.Rig, l *op.Launching) { r.DeleteToken(l) }, true, false, "made void", "dead"},
 		{"the token was deleted, and the tombstone's answer is lost", func(r *proxmoxtest.Rig, l *op.Launching) {
 			r.DeleteToken(l)

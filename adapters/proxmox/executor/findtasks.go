@@ -88,7 +88,7 @@ const noWorker = "got no worker upid - start worker failed"
 var emptyLogs = api.WholeTexts(`no content`, `unable to open file - [^\n]*`)
 
 // withoutNeverStarted removes the worker that never started from the tasks of a refused attempt. Any other task means
-// that the request was delivered twice.
+// that the call was delivered twice.
 func withoutNeverStarted(ctx context.Context, h *inventory.Cluster, upids []string) []string {
 	i := slices.IndexFunc(upids, func(upid string) bool { return neverStarted(ctx, h, upid) })
 	if i < 0 {

@@ -296,7 +296,7 @@ func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, re
 
 	if announced.Class.On(announced.Target).Synchronous(announced.Target.Kind()) {
 		if f, err := x.Probe(ctx, announced, "", nil); err != nil || f.Evidence.Effect == op.EffectDone {
-			return fmt.Errorf("%v; yet the guest may have been changed: then the request was delivered more than once", refusal)
+			return fmt.Errorf("%v; yet the guest may have been changed: then the call was delivered more than once", refusal)
 		}
 		return refusal
 	}
@@ -311,10 +311,10 @@ func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, re
 		return refusal
 	case x.driver.On(announced.Target).ByRoot:
 		return fmt.Errorf("%v; yet the host has a task (%s) that a person has started, or the attempt: "+
-			"the request was then delivered more than once",
+			"the call was then delivered more than once",
 			refusal, api.Clip(s.UPIDs[0]))
 	}
-	return fmt.Errorf("%v; yet the host has a task of the attempt (%s): the request was delivered more than once",
+	return fmt.Errorf("%v; yet the host has a task of the attempt (%s): the call was delivered more than once",
 		refusal, api.Clip(s.UPIDs[0]))
 }
 

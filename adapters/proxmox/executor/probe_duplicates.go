@@ -72,7 +72,7 @@ func (p *Probe) checkDuplicates(ctx context.Context, untouched host.Finding) (ho
 }
 
 // checkRootTasks makes the effect on an untouched target unknown if root@pam has several such tasks since the
-// announcement. They may be a person's, or the request was delivered twice and one found busy what the other was
+// announcement. They may be a person's, or the call was delivered twice and one found busy what the other was
 // changing. It isn't known whose they are.
 func (p *Probe) checkRootTasks(ctx context.Context, untouched host.Finding) (host.Finding, error) {
 	found, err := p.tasks(ctx)
@@ -81,7 +81,7 @@ func (p *Probe) checkRootTasks(ctx context.Context, untouched host.Finding) (hos
 	}
 	return newFinding(op.EffectUnknown, nil, append(untouched.Evidence.Reasons,
 		fmt.Sprintf("yet node %s has more than one such task of %s since: "+
-			"a person's, or the request was delivered more than once; look at the logs of %s",
+			"a person's, or the call was delivered more than once; look at the logs of %s",
 			p.Attempt.Node, api.RootUser, strings.Join(found, ", ")))...), nil
 }
 
@@ -108,7 +108,7 @@ func (p *Probe) duplicateTasks(ctx context.Context) (all []host.Task, running st
 func anotherRuns(upid string, reasons ...string) host.Finding {
 	f := newFinding(op.EffectUnknown, nil,
 		append(slices.Clone(reasons),
-			"yet the request was delivered more than once, and another task of the attempt has not ended: "+upid)...)
+			"yet the call was delivered more than once, and another task of the attempt has not ended: "+upid)...)
 	f.MayStillAct = true
 	return f
 }

@@ -104,7 +104,7 @@ func (p *tokenIssuer) checkNode(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !state.Quorate:
-		return fmt.Errorf("node %s is not part of a quorate cluster", p.attempt.Node)
+		return fmt.Errorf("node %s has no quorum", p.attempt.Node)
 	case !state.Online[p.attempt.Node]:
 		return fmt.Errorf("node %s is not online", p.attempt.Node)
 	}

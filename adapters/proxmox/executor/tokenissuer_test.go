@@ -127,7 +127,7 @@ func TestEachStepOfTheLaunchFails(t *testing.T) {
 	}{
 		{
 			"the node has no quorum", func(r *proxmoxtest.Rig) { r.Node("pve1", pvesim.NodeControl{Quorate: new(false)}) },
-			"definite", "absent", "not part of a quorate cluster",
+			"definite", "absent", "has no quorum",
 		},
 		{"the node's state: 596", answer("GET", "/cluster/status", 596, false), "definite", "absent", "/cluster/status"},
 		{"login: lost", cut("POST", "/access/ticket", false), "definite", "absent", "log in as writ@pve"},

@@ -165,5 +165,5 @@ func (cl *Cluster) hasFailedAsFront(at api.Endpoint) bool {
 }
 
 func errNoQuorum(node string) error {
-	return fmt.Errorf("node %s is not part of a quorate cluster", node)
+	return fmt.Errorf("node %s has no quorum", node)
 }

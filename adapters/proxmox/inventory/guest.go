@@ -163,7 +163,7 @@ func (cl *Cluster) confirmAbsence(ctx context.Context, member string, g op.Guest
 	case !v.Free:
 		return Location{}, &hiddenGuestError{vmid: g.VMID, cause: cause}
 	case !v.Quorate:
-		return Location{}, fmt.Errorf("VMID %d seems free, but the node that says so is not quorate: %w", g.VMID, cause)
+		return Location{}, fmt.Errorf("VMID %d seems free, but the node that says so has no quorum: %w", g.VMID, cause)
 	}
 	return Location{}, nil
 }
@@ -188,7 +188,7 @@ func (cl *Cluster) confirmOther(ctx context.Context, member string, p Placement)
 	case err != nil:
 		return Location{}, err
 	case v.Free || !v.Quorate:
-		return Location{}, fmt.Errorf("VMID %d is being reassigned, or the cluster is not quorate; try again", p.Guest.VMID)
+		return Location{}, fmt.Errorf("VMID %d is being reassigned, or the cluster has no quorum; try again", p.Guest.VMID)
 	}
 	return Location{Other: p.Guest.Type}, nil
 }

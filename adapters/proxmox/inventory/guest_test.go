@@ -224,21 +224,21 @@ func TestLocate(t *testing.T) {
 			"gone, without quorum", script{
 				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
 				proxmoxtest.NextID107: proxmoxtest.Free107, proxmoxtest.ClusterNow: proxmoxtest.Data(proxmoxtest.NotQuorate),
-			}, false, "", "not quorate",
+			}, false, "", "has no quorum",
 		},
 		{
 			"gone, quorum lost meanwhile", script{
 				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
 				proxmoxtest.NextID107: proxmoxtest.Free107,
 				proxmoxtest.QuorumNow: proxmoxtest.LiveQuorum(false),
-			}, false, "", "not quorate",
+			}, false, "", "has no quorum",
 		},
 		{
 			"gone, quorum only just back", script{
 				proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]"),
 				proxmoxtest.NextID107:  proxmoxtest.Free107,
 				proxmoxtest.ClusterNow: proxmoxtest.Sequence(proxmoxtest.Data(proxmoxtest.NotQuorate), proxmoxtest.Data(proxmoxtest.Quorate)),
-			}, false, "", "not quorate",
+			}, false, "", "has no quorum",
 		},
 		{
 			"hidden", script{

@@ -26,7 +26,7 @@ type TaskFilter struct {
 	User string // full auth id
 	From int64  // earliest start, in UNIX seconds by the node's clock
 	Own  bool   // only this attempt uses the credential
-	// Reread is a time by the same clock after which the target was read again, before the request was sent; 0 if unknown.
+	// Reread is a time by the same clock after which the target was read again, before the call was sent; 0 if unknown.
 	Reread int64
 	// Unsure is why From may be too late if the node's clock was set since; empty if it can't be.
 	Unsure string

@@ -73,4 +73,4 @@ export const rewordings = new Map([
   ["this one held epoch", "this one was number"],
 ]);
 
-export const beforeReason = /“|it was kept at |was kept by |was kept after this was requested: |shutdown was withdrawn: |it was declined: |the request has ended: |taken back(?::| before it ran:| by) |(?:was revoked|are frozen|frozen again) by |refused by \S+: /;
+export const beforeReason = /“|it was kept at |was kept by |was kept after this was requested: |shutdown was withdrawn: |(?:it|writ|shutdown) was declined: |it can never run: |the request has ended: |taken back(?::| before it ran:| by) |(?:was revoked|are frozen|frozen again) by |refused by \S+: /;

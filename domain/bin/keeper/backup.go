@@ -40,7 +40,7 @@ func (a *advance) findBackup(ctx context.Context) {
 // protectBackup protects the backup that was just found. The engine looks at it again before the destroy.
 func (a *advance) protectBackup(ctx context.Context) {
 	g, b := a.guest, *a.look.Backup
-	// No fence stops a lost request of this class, so people settle it. Each further try could give them one more to settle.
+	// No fence stops a lost call of this class, so people settle it. Each further try could give them one more to settle.
 	if last := a.cachedGuest(g.Stream).protectOp; last != "" {
 		if o, err := a.loadOp(ctx, last); err != nil || o.State.InFlight() {
 			a.look.Failure = fmt.Sprintf("the outcome of operation %s is unknown: "+

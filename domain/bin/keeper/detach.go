@@ -118,7 +118,7 @@ func (a *advance) mayLift(ctx context.Context) error {
 	// The engine has forgotten the fences of ops that people have settled or voided.
 	until, err := a.FencedUntil(ctx, g.Order.Target.Owner(), &own)
 	if err == nil && a.cfg.Clock.Now().Before(until) {
-		return refusal.Unavailable("%s stays protected until %s, as a lost request to destroy it may still arrive: try again after that",
+		return refusal.Unavailable("%s stays protected until %s, as a lost call to destroy it may still arrive: try again after that",
 			g.Name(), until.UTC().Format(time.RFC3339))
 	}
 	return err

@@ -136,7 +136,7 @@ func (r *reading) obstacles(seen op.Observed) op.Obstacles {
 	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts
 	why := host.QuickObstacles(r.order.Document().Intent(), seen)
 	if !seen.Quorate || !seen.NodeOnline {
-		why = append(why, op.Obstaclef("node", "%s is not online, or not quorate", seen.Node))
+		why = append(why, op.Obstaclef("node", "%s is not online, or has no quorum", seen.Node))
 	}
 	return why
 }

@@ -124,12 +124,12 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	return err
 }
 
-// FencedUntil returns the latest time at which a lost request to destroy a guest may still arrive, even one that people have
+// FencedUntil returns the latest time at which a lost call to destroy a guest may still arrive, even one that people have
 // voided since.
 func (rd *Reader) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
 	nonces, err := rd.cfg.Views.OnGuest(ctx, vmid, rd.cfg.Clock.Now().Add(-fenceDuration))
 	if err != nil {
-		return time.Time{}, refusal.Unavailable("can't check for lost requests: %v", err)
+		return time.Time{}, refusal.Unavailable("can't check for lost calls: %v", err)
 	}
 	fences := []time.Time{{}}
 	addFence := func(o *op.Op) {
@@ -141,7 +141,7 @@ func (rd *Reader) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.T
 	for _, n := range nonces {
 		o, err := rd.loadOp(ctx, n)
 		if err != nil && !isCorrupt(err) {
-			return time.Time{}, refusal.Unavailable("can't check for lost requests: an op can't be read")
+			return time.Time{}, refusal.Unavailable("can't check for lost calls: an op can't be read")
 		}
 		addFence(&o)
 	}

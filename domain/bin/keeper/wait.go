@@ -38,7 +38,7 @@ type Wait struct {
 	LockedByBackup bool
 	// RetryAt is when the leader tries again after a failure, at the latest.
 	RetryAt time.Time
-	// ProtectedUntil is set while a kept guest stays protected against a lost request.
+	// ProtectedUntil is set while a kept guest stays protected against a lost call.
 	ProtectedUntil time.Time
 	// Missing is what a kept guest's configuration names, and its storages have lost.
 	Missing []string

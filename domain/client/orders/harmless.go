@@ -67,7 +67,7 @@ type ConditionChecker struct {
 	Orders *Desk
 	// Protects returns why writ itself may be protecting a guest, and when to try again, or an empty string.
 	Protects func(t op.Target) string
-	// CheckFences returns an error while a lost request for a guest may still arrive, even if people have voided its op.
+	// CheckFences returns an error while a lost call for a guest may still arrive, even if people have voided its op.
 	CheckFences func(ctx context.Context, vmid int) error
 	// InBin reports whether a guest is in the recycle bin, or may be.
 	InBin func(ctx context.Context, vmid int) bool

@@ -65,8 +65,8 @@ var steps = [...]step{
 
 	// A lift removes the protection that a fence has left.
 	phaseReadBeforeLift: on("target lock", (*Job).onReadBeforeLift),
-	phaseLift:           on("lift fence", (*Job).onFenceLifted),
-	phaseReleased:       onceDurable("lift fence", (*Job).onEnded),
+	phaseLift:           on("remove the protection", (*Job).onFenceLifted),
+	phaseReleased:       onceDurable("remove the protection", (*Job).onEnded),
 
 	// The other ways to end.
 	phaseRefusal:       on("end", (*Job).onRefusalRecorded), // a refusal or a contested task goes into the gate's stream

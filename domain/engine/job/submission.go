@@ -181,13 +181,13 @@ func AnswerFor(o *op.Op) Answer {
 		a.Detail = o.Failed.Message
 	case op.StateVoided:
 		a.Outcome = Voided
-		a.Detail = "taken back before it ran: " + o.Voided.Reason
+		a.Detail = "it can never run: " + o.Voided.Reason
 	case op.StateStarted, op.StateLaunching, op.StateTaskRunning:
 		a.Outcome = InFlight
 		a.Detail = "claimed and on record as " + o.State.String()
 	case op.Absent:
 		a.Outcome = Unknown
-		a.Detail = "no op with this nonce is on record"
+		a.Detail = "no such operation is on record"
 	}
 	return a
 }

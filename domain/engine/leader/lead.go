@@ -115,7 +115,7 @@ type SupersededError struct {
 }
 
 func (e *SupersededError) Error() string {
-	return fmt.Sprintf("instance %q has taken over with epoch %d, this one held epoch %d", e.Instance, e.Epoch, e.Held)
+	return fmt.Sprintf("instance %q has taken over as leader number %d, this one was number %d", e.Instance, e.Epoch, e.Held)
 }
 
 // A Term is a time during which this instance leads. An op that it claims carries the term's epoch, and is

@@ -141,11 +141,11 @@ function durationWords(seconds) {
 
 // claimWords says what a resolution claims, and what follows from it.
 export function claimWords({ verdict, effect }) {
-  const spent = 'The nonce is spent: this writ never runs again. If the operation is still wanted, sign a new writ.';
+  const spent = 'This writ never runs again. If the operation is still wanted, sign a new writ.';
   if (verdict === 'succeeded') {
     return {
       says: 'It SUCCEEDED: this attempt did all that the writ orders.',
-      follows: 'It is on record as done. The nonce is spent: this writ never runs again.',
+      follows: 'It is on record as done. This writ never runs again.',
     };
   }
   return {

@@ -340,7 +340,7 @@ func TestDoctorFindings(t *testing.T) {
 		"a node without a URL": {
 			func(w *servicetest.World) { w.T.Setenv("WRIT_HOST_PROXMOX_NODES", "{}") },
 			console.ExitOK, "node pve2 warn",
-			[]string{"a lost request there is harmless"},
+			[]string{"a lost call there is harmless"},
 		},
 	}
 	for name, c := range cases {

@@ -341,7 +341,7 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 		if configValue(w, 300, "protection") != "1" {
 			t.Fatal("the guest isn't protected")
 		}
-		const until = "500 writ protects the guest against a late request of operation "
+		const until = "500 writ protects the guest against a late call of operation "
 		for _, a := range []sitetest.Answer{
 			w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/300"), w.Call(w.Gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0"),
 		} {

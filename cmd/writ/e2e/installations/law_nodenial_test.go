@@ -117,7 +117,7 @@ func (w *world) judgeApplied(o *seenOrder) bool {
 }
 
 var denial = regexp.MustCompile(
-	`didn't run|hasn't run|never ran|never claimed|before it ran|nothing (was )?sent|before anything was sent|it can run again|outside writ`,
+	`didn't run|hasn't run|never ran|never claimed|it can never run:|nothing (was )?sent|before anything was sent|it can run again|outside writ`,
 )
 
 // admits reports whether a status leaves room for an effect.

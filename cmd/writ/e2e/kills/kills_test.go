@@ -174,7 +174,7 @@ func (s *site) lift(r ops.Recovery) {
 func rightlyOpen(it ops.RecoveryItem) bool {
 	says := func(why string) bool { return strings.Contains(it.Detail, why) }
 	return it.Indeterminate && (says("unexpected status") || says("tasks of the host can be this attempt's") ||
-		(says("a late request can't be ruled out") && !fenced(it)))
+		(says("a late call can't be ruled out") && !fenced(it)))
 }
 
 // fenced reports whether the host's protection of a guest blocks this class.

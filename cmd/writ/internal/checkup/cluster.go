@@ -103,7 +103,7 @@ func (c *Checkup) Nodes(ctx context.Context, endpoints []inventory.EndpointCheck
 			c.ok("node "+node, "online")
 		case !listed:
 			c.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes",
-				"online, and its URL is not known: writ can't make sure that a lost request there is harmless")
+				"online, and its URL is not known: writ can't make sure that a lost call there is harmless")
 		case errors.Is(s.Err, context.DeadlineExceeded):
 			c.failNode(node, "node "+node, NodeRemedy(node, s.Err), "%s: %v", s.URL, s.Err)
 			continue // its other checks would only repeat that

@@ -37,7 +37,7 @@ func ReadForStart(c *config.Config, history gate.History, from leader.Provenance
 func CheckUndoIsSafe(c *config.Config, doc gate.PolicyDocument) error {
 	if c.Host.Proxmox.User == "" && doc.HasUndo() {
 		return errors.New("policy: undo needs a service user (host.proxmox.user): " +
-			"without one, a lost request could destroy a guest that was kept")
+			"without one, a lost call could destroy a guest that was kept")
 	}
 	return nil
 }

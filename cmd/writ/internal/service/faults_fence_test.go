@@ -24,7 +24,7 @@ func TestWritRunsAfterCrashWithLostRequest(t *testing.T) {
 				w.startEngine()
 				began, got := time.Now(), w.submit()
 				for ; got.status == 503 || got.status == 202; got = w.submit() {
-					if got.status == 503 && !strings.Contains(got.detail, "protected against a late request") &&
+					if got.status == 503 && !strings.Contains(got.detail, "protected against a late call") &&
 						!strings.Contains(got.detail, "never took effect") {
 						t.Fatalf("got %+v, want a reason to retry", got)
 					}

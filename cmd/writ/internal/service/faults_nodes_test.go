@@ -107,7 +107,7 @@ func faultsOfNodes() []faultRow {
 					sleep(10 * time.Minute)
 					w.node("pve1", pvesim.NodeControl{Daemon: cluster.Serving})
 				},
-				events: fencedOff, end: "not-executed none", because: "fenced, no task, target untouched",
+				events: fencedOff, end: "not-executed none", because: "it is blocked, no task ran, and the target is untouched",
 			},
 			{
 				name: "it never does", set: daemon(cluster.Hanging),
@@ -155,7 +155,7 @@ func faultsOfNodes() []faultRow {
 		{"quorum lost before the call", []faultWay{
 			{
 				name: "before the look", set: func(w *faultWorld) { w.node("pve1", pvesim.NodeControl{Quorate: &off}) },
-				answer: answered(503, "interrupted", "the cluster is not quorate"),
+				answer: answered(503, "interrupted", "the cluster has no quorum"),
 				events: neverSent, end: "interrupted none", unsent: true,
 			},
 			{

@@ -14,7 +14,7 @@ func faultsOfReplies() []faultRow {
 			{
 				name: "before it passed the order on", set: func(w *faultWorld) { w.onDelete(cluster.Fault{Kind: cluster.FaultCut}) },
 				answer: answered(202, "indeterminate", "EOF"), queue: "EOF",
-				events: fencedOff, end: "not-executed none", because: "fenced, no task, target untouched",
+				events: fencedOff, end: "not-executed none", because: "it is blocked, no task ran, and the target is untouched",
 			},
 			{
 				name: "after it passed the order on", set: func(w *faultWorld) {

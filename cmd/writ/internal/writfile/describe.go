@@ -268,12 +268,12 @@ func plainDuration(d time.Duration) string {
 type verdictWords struct{ says, follows string }
 
 func wordsOf(r signedop.Resolution) verdictWords {
-	const spent = "The nonce is spent: this writ never runs again. If the operation is still wanted, sign a new writ."
+	const spent = "This writ never runs again. If the operation is still wanted, sign a new writ."
 	switch {
 	case r.Verdict == signedop.VerdictSucceeded:
 		return verdictWords{
 			"It SUCCEEDED: this attempt did all that the writ orders.",
-			"It is on record as done. The nonce is spent: this writ never runs again.",
+			"It is on record as done. This writ never runs again.",
 		}
 	case r.Effect == op.EffectNone:
 		return verdictWords{

@@ -33,7 +33,7 @@ func (dr *doctor) checkVMIDReuse(ctx context.Context) {
 func explainNextID(rule inventory.NextIDRule) string {
 	if rule.Enforce && rule.Unique {
 		return "the host never reuses a VMID (enforce=1,unique=1), " +
-			"so a late request can't hit a new guest, once all nodes run 9.3. " +
+			"so a late call can't hit a new guest, once all nodes run 9.3. " +
 			"The price: " + priceOfUniqueVMIDs
 	}
 	// The command replaces the whole option, so it repeats the range.

@@ -34,7 +34,7 @@ func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, hos
 }
 
 // addNodes puts the addresses of all nodes of a cluster into the configuration. Without its own address, a
-// node can't confirm that a lost request is void.
+// node can't confirm that a lost call is void.
 func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host *setupSession) error {
 	nodes, err := host.reader.Typed().Members(ctx)
 	if err != nil || len(nodes) < 2 {

@@ -109,7 +109,7 @@ func launcherSection(user, passwordFile string, shared bool) string {
 		off = "# "
 	}
 	return `    # The service user, user@realm, and a file with only its password, or
-    # WRIT_HOST_PROXMOX_PASSWORD. It creates an API token for each attempt, so that lost requests
+    # WRIT_HOST_PROXMOX_PASSWORD. It creates an API token for each attempt, so that lost calls
     # can be voided. It must only serve this ledger. Without these two lines every request uses the
     # token above, and more operations need manual resolution after a crash.
     ` + off + "user: " + user + `
