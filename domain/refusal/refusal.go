@@ -15,11 +15,15 @@ const (
 	NotFound = "not-found" // the target
 )
 
+// RemedyShutDown means that the request needs a shutdown of its guest first.
+const RemedyShutDown = "shut-down"
+
 // A RefusedError is a permanent error.
 type RefusedError struct {
 	Reason string // one word for programs, such as self-approval or too-many-requests
 	Field  string // the field that is wrong; empty if none is
 	Why    string // what is wrong, and what to do
+	Remedy string // a code for an option that would help, which each interface names in its own way; empty if there is none
 }
 
 // Refused returns a permanent error.

@@ -781,14 +781,17 @@ func TestGuestsThatCannotGoIntoTheRecycleBin(t *testing.T) {
 		for why, change := range map[string]func(*op.Observed){
 			"the guest is protected": func(g *op.Observed) { g.Protection = true },
 			"managed by HA":          func(g *op.Observed) { g.HAManaged = true },
-			"stop it first. With --shut-down, writ shuts it down first": func(g *op.Observed) { g.Status = "running" },
+			"stop it first":          func(g *op.Observed) { g.Status = "running" },
 		} {
 			before := w.host.See(105)
 			w.host.Change(105, change)
 			_, err := w.desk.Make(t.Context(), agent, destroy(105))
 			var no *request.RefusedError
 			if !errors.As(err, &no) || no.Reason != "not-now" || !strings.Contains(no.Why, why) {
-				t.Errorf("got %v, want it refused: %s", err, why)
+				t.Fatalf("got %v, want it refused: %s", err, why)
+			}
+			if isRunning := w.host.See(105).Status == "running"; isRunning != (no.Remedy == "shut-down") {
+				t.Errorf("%s: got the remedy %q", why, no.Remedy)
 			}
 			w.host.Change(105, func(g *op.Observed) { *g = before })
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/internal/wait"
@@ -201,7 +202,9 @@ func (dr *drafter) checkTarget(ctx context.Context) error {
 	waitsWhileRunning := dr.spec.In > 0 && dr.spec.after == "" && dr.seen.Status == "running"
 	if forced && waitsWhileRunning {
 		// The desk would see it running, assume that people have started it again, and withdraw the request.
-		return refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first, or add --shut-down")
+		no := refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first")
+		no.Remedy = refusal.RemedyShutDown
+		return no
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -121,6 +122,7 @@ func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bo
 func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked bool, backup gate.Backup) error {
 	guest := op.Guest{Type: seen.Type, VMID: seen.VMID}
 	var why op.Obstacles
+	var remedy string
 	if !marked {
 		in := keeper.MarkIntent(op.Target{Node: seen.Node, Guest: &guest})
 		fresh, err := observe(ctx, d.cfg.Host, in, host.Skip{}) // with its pending changes
@@ -134,7 +136,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 		}
 		why = host.QuickObstacles(in, seen)
 		if seen.Status == "running" && !seen.HAManaged && !spec.AtGateway {
-			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
+			remedy = refusal.RemedyShutDown
 		}
 	}
 
@@ -148,7 +150,9 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 	}
 
 	name := cmp.Or(seen.Name, fmt.Sprintf("%s %d", guest.Type, guest.VMID))
-	return refused(reasonNotNow, "", "%s can't be put into the recycle bin: %s", name, why)
+	no := refused(reasonNotNow, "", "%s can't be put into the recycle bin: %s", name, why)
+	no.Remedy = remedy
+	return no
 }
 
 // expect returns what the document for a guest in the recycle bin expects. The marks change the configuration, so the digest of

@@ -29,6 +29,7 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 		)
 	case errors.As(err, &no):
 		p := route.NewProblem(refusedRequestStatus(no.Reason), no.Reason, no.Why)
+		p.Remedy = no.Remedy
 		if no.Field != "" {
 			location := requestField(no.Field)
 			p.Detail = strings.TrimPrefix(strings.TrimPrefix(location, "body."), "intent.") + ": " + no.Why

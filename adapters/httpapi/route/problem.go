@@ -72,6 +72,7 @@ type Problem struct {
 	Reason string `json:"reason" doc:"A code for programs: a reason of the gate (such as quorum-not-met), a kind of failure (such as precondition), or an error of the API (such as queue-full)."`
 	Detail string `json:"detail" doc:"What went wrong and what to do, for people."`
 	Cause  string `json:"cause,omitempty" doc:"If detail warns that a guest is not safe yet: the rest of it."`
+	Remedy string `json:"remedy,omitempty" doc:"A code for an option that would help. shut-down: repeat the request with shut_down."`
 
 	OpID       string `json:"op_id,omitempty" doc:"The attempt, if there is one."`
 	NonceShort string `json:"nonce_short,omitempty" doc:"The first digits of the nonce."`

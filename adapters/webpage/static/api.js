@@ -157,5 +157,6 @@ function fieldText({ location, message }) {
 export function textOf(problem, name = '') {
   const fields = (problem.errors ?? []).map(fieldText);
   const text = fields.length > 0 ? fields.join('; ') : plain(inPageWords(problem.message));
-  return `${capital(text, name)}${/[.!?]$/.test(text) ? '' : '.'}`;
+  const remedy = problem.remedy === 'shut-down' ? ' Or tick “Shut it down first”.' : '';
+  return `${capital(text, name)}${/[.!?]$/.test(text) ? '' : '.'}${remedy}`;
 }

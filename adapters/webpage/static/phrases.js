@@ -54,9 +54,7 @@ export const inPageWords = message => withoutDialError(message)
   .replace(/: to continue as \S+, sign out and open the link again$/, '')
   .replace(/^missing, class \S+ requires it.*/, 'it is required')
   .replace(/^expected length >= 1$/, 'it is empty')
-  .replace(/^expected length <= (\d+)$/, 'it may have at most $1 characters')
-  .replace('With --shut-down, writ shuts it down first', 'Or tick “Shut it down first”')
-  .replace('add --shut-down', 'tick “Shut it down first”');
+  .replace(/^expected length <= (\d+)$/, 'it may have at most $1 characters');
 
 /**
  * withoutDialError shortens the words for a read of the host that has failed.

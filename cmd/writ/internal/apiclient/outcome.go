@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // answerTimeout covers the slowest changes: the service may read the host, claim an op or raise a
@@ -89,6 +90,9 @@ func problemText(w io.Writer, p *route.Problem) {
 	if reason := gate.Reason(p.Reason); reason == gate.Expired || reason == gate.NotYetValid {
 		detail = console.ExactTimes(detail) // its two times may be seconds apart
 	}
+	if p.Remedy == refusal.RemedyShutDown {
+		detail += ". With --shut-down, writ shuts the guest down first"
+	}
 
 	fmt.Fprintf(w, "%s: %s\n", p.Reason, console.Plain(detail))
 	for _, e := range p.Errors {
@@ -143,14 +147,13 @@ func (o OpOutcome) Text(w io.Writer) {
 		}
 		answerText(w, &answer)
 	case o.Problem != nil:
-		refusal := *o.Problem
+		problem := *o.Problem
 		if o.OfRequest {
-			refusal.Nonce = ""
+			problem.Nonce = ""
+		} else if problem.OpID != "" {
+			problem.Nonce = cmp.Or(problem.Nonce, problem.NonceShort)
 		}
-		problemText(w, &refusal)
-		if !o.OfRequest && refusal.OpID != "" && refusal.NonceShort != "" {
-			fmt.Fprintf(w, "  listed as %s\n", strings.TrimSuffix(refusal.NonceShort, "…"))
-		}
+		problemText(w, &problem)
 	case o.Code == console.ExitFailed, o.Misdirected:
 		fmt.Fprintf(w, "not delivered: %s\n", o.Error)
 	case o.Benign:
@@ -193,9 +196,6 @@ func answerText(w io.Writer, a *ops.Answer) {
 	row("nonce", cmp.Or(a.Nonce, a.NonceShort))
 	row("state", fmt.Sprintf("%s since %s", a.State, console.ExactTime(a.Since)))
 	row("upid", a.UPID)
-	if a.OpID != "" { // a separate row, because scripts parse the two ids above
-		row("listed as", strings.TrimSuffix(a.NonceShort, "…"))
-	}
 	console.PrintWarnings(w, a.Warnings)
 	for _, volume := range a.LeftBehind {
 		row("left", volume)

@@ -311,7 +311,7 @@ test('what went wrong', () => {
   assert.equal(of('body.reason', 'expected length >= 1'), 'Reason: it is empty.');
   assert.equal(of('query.search', 'expected length <= 255'), 'Search: it may have at most 255 characters.');
   assert.equal(of('body.document.set_aside', 'it has left the recycle bin'), 'It has left the recycle bin.');
-  assert.equal(textOf({ message: 'web-232 is running. With --shut-down, writ shuts it down first' }),
+  assert.equal(textOf({ message: 'web-232 is running', remedy: 'shut-down' }),
     'web-232 is running. Or tick “Shut it down first”.');
   assert.equal(textOf({ message: 'wiki was kept' }, 'wiki'), 'wiki was kept.');
   assert.equal(textOf({ message: 'too late' }), 'Too late.');

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // parseID parses the member request of a tool's input.
@@ -34,10 +35,13 @@ func inToolTerms(err error) error {
 	if member := intentMember.FindString(p.Detail); member != "" {
 		own.Detail = toolField(strings.TrimSuffix(member, ": ")) + ": " + p.Detail[len(member):]
 	}
+	if p.Remedy == refusal.RemedyShutDown {
+		own.Detail += ". With shut_down: true, writ shuts the guest down first"
+	}
 	for _, e := range p.Errors {
 		own.Errors = append(own.Errors, route.FieldError{Location: toolField(e.Location), Message: e.Message})
 	}
-	return errors.New(strings.Replace(err.Error(), p.Error(), strings.ReplaceAll(own.Error(), "--shut-down", "shut_down: true"), 1))
+	return errors.New(strings.Replace(err.Error(), p.Error(), own.Error(), 1))
 }
 
 // toolField returns the member of a tool's input for the location of an error. The client names query parameters as flags.
