@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -106,6 +107,19 @@ func (f *SignatureFlags) AddToAll(ctx context.Context, c *console.Console, envel
 		return nil, err
 	}
 	defer done()
+
+	var all [][]byte
+	for batch := range slices.Chunk(envelopes, signedop.MaxBatch) {
+		signed, err := cosignBatch(batch, signer)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, signed...)
+	}
+	return all, nil
+}
+
+func cosignBatch(envelopes [][]byte, signer signedop.Signer) ([][]byte, error) {
 	if len(envelopes) > 1 {
 		return signedop.CosignBatch(envelopes, signer)
 	}

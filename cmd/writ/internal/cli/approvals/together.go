@@ -81,12 +81,15 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 	a.warnOfFreeze(ctx, c, open...)
 	warnOfKeyEnd(a.Err, keyEnd, open...)
 
-	if len(open) > signedop.MaxBatch {
-		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps",
+	if len(open) > signedop.MaxBatch && !f.sign.Given() {
+		return console.Usagef("%d requests: a signature that is made elsewhere approves at most %d, so approve them in several steps",
 			len(open), signedop.MaxBatch)
 	}
 
 	fmt.Fprintf(a.Err, "\nYour signature approves all of these %d requests, and nothing else.\n", len(open))
+	if len(open) > signedop.MaxBatch {
+		fmt.Fprintf(a.Err, "Your key signs once for every %d of them.\n", signedop.MaxBatch)
+	}
 	slices.SortStableFunc(open, func(x, y *review) int { return cmp.Compare(follows(y), follows(x)) })
 	writs, short := make([][]byte, len(open)), make([]string, len(open))
 	for i, v := range open {

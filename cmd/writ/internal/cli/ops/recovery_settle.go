@@ -68,7 +68,7 @@ func newRecoverySettleCmd(a *app) *cobra.Command {
 				return err
 			}
 
-			f.client.FindKey(cmd, &f.key)
+			_ = f.client.FindKey(cmd, &f.key) // the command asks the service before it needs a key
 			return a.settle(cmd.Context(), f, args[0], answer)
 		},
 	}
