@@ -58,7 +58,8 @@ type Config struct {
 	Refusals func(ctx context.Context, q RefusalQuery) (RefusalList, error)
 	// Guests lists the host's guests; nil disables the route.
 	Guests func(ctx context.Context) ([]Guest, error)
-	// Storages lists the storages that are enabled for a node, by name; nil disables the route.
+	// Storages lists the storages that are enabled for a node, by name; nil disables the route. For an unknown node, it returns
+	// a *route.Problem.
 	Storages func(ctx context.Context, node string) ([]NodeStorage, error)
 	// GuestsByPool counts the guests in each resource pool; nil disables the route.
 	GuestsByPool func(ctx context.Context) (map[string]int, error)

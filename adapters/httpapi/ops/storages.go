@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -46,6 +47,9 @@ func (a *api) listStorages(ctx context.Context, in *storagesInput) (*storagesOut
 	defer cancel()
 
 	storages, err := a.Storages(ctx, in.Node)
+	if unknownNode, ok := errors.AsType[*route.Problem](err); ok {
+		return nil, unknownNode
+	}
 	if err != nil {
 		a.Log.Warn("can't list the storages", "err", err)
 		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't list the storages: "+route.Clip(err.Error()))

@@ -41,6 +41,12 @@ func (cl *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, e
 	return all, err
 }
 
+// MemberNames returns the nodes of the cluster, sorted.
+func (cl *Cluster) MemberNames(ctx context.Context) ([]string, error) {
+	state, err := cl.State(ctx, cl.ActiveFront(ctx))
+	return slices.Sorted(maps.Keys(state.Online)), err
+}
+
 // OfflineNodes returns the members of the cluster that are off.
 func (cl *Cluster) OfflineNodes(ctx context.Context) (offline []string, err error) {
 	state, err := cl.State(ctx, cl.ActiveFront(ctx))

@@ -246,6 +246,14 @@ func (h *httpServer) guests(ctx context.Context) ([]ops.Guest, error) {
 
 // storages lists the storages that people can choose on a node.
 func (h *httpServer) storages(ctx context.Context, node string) (enabled []ops.NodeStorage, _ error) {
+	nodes, err := h.service.Host.MemberNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(nodes, node) {
+		return nil, route.InvalidField("query.node", fmt.Errorf("the cluster has no node %q, only %s", node, strings.Join(nodes, ", ")))
+	}
+
 	all, err := h.service.Host.Storages(ctx)
 	for _, s := range all {
 		if s.On(node) && !bool(s.Disabled) {
