@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
@@ -81,6 +82,15 @@ func TestEveryReaderFindsAGuestByANameThatOnlyTheGatewayKnows(t *testing.T) {
 			run(o.World, line+" app-120", console.ExitOK, "guest-destroy")
 		}
 		run(o.World, "audit why app-120", console.ExitOK, id)
+
+		export := o.Path("export")
+		run(o.World, "audit export --out "+export, console.ExitOK)
+		for _, line := range []string{"ops --as-of 0s --guest", "ops --as-of 0s --search"} {
+			run(o.World, line+" app-120", console.ExitOK, "guest-destroy")
+		}
+		if _, said := writtest.Run(t, commands, "ops", "--export", export, "--search", "app-120"); !strings.Contains(said, "guest-destroy") {
+			t.Errorf("the export's search misses the destroy:\n%s", said)
+		}
 
 		for _, line := range []string{"changes --guest", "changes --search", "audit why"} {
 			run(o.World, line+" short-lived", console.ExitOK, "destroyed outside writ")

@@ -39,7 +39,8 @@ type replay struct {
 	asOf, export string
 	notRecorded  NotRecorded
 	release      func()
-	changesOf    ChangesOf // nil unless the command lists changes
+	changesOf    ChangesOf // nil unless the command needs changes
+	listsChanges bool
 }
 
 // ChangesOf returns a function that copies the gateway's changes that belong to an export.
@@ -48,12 +49,22 @@ type ChangesOf func(export string) (func(context.Context, io.Writer) error, erro
 // Register adds the service's flags, --as-of and --export to a command whose RunE is set. With one of those two,
 // service.Open returns a client that gets its answers from a replay of the ledger.
 func Register(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded) {
-	RegisterWithChanges(c, cmd, service, notRecorded, nil)
+	register(&replay{Console: c, notRecorded: notRecorded}, cmd, service)
+}
+
+// RegisterWithRenames is like Register, but --guest and --search follow renames, which only the gateway's changes have.
+func RegisterWithRenames(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded, changesOf ChangesOf) {
+	register(&replay{Console: c, notRecorded: notRecorded, changesOf: changesOf}, cmd, service)
 }
 
 // RegisterWithChanges is like Register, but the command also lists the changes that passed the gateway.
 func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apiclient.Flags, notRecorded NotRecorded, changesOf ChangesOf) {
-	r := &replay{Console: c, notRecorded: notRecorded, release: func() {}, changesOf: changesOf}
+	register(&replay{Console: c, notRecorded: notRecorded, changesOf: changesOf, listsChanges: true}, cmd, service)
+}
+
+func register(r *replay, cmd *cobra.Command, service *apiclient.Flags) {
+	c := r.Console
+	r.release = func() {}
 	service.Register(cmd)
 	cmd.Flags().StringVar(&r.asOf, "as-of", "",
 		"answer for an earlier moment: a time such as '2026-11-30 09:00' (UTC, or add +01:00), 7d for a week ago, or position:N")
@@ -68,6 +79,10 @@ func RegisterWithChanges(c *console.Console, cmd *cobra.Command, service *apicli
 		wanted, err := parseMoment(r.asOf, c.Now())
 		if err := errors.Join(err, console.NotEmpty(cmd, "as-of", "export"), console.OneOf(cmd, "export", "url")); err != nil {
 			return err
+		}
+
+		if !r.listsChanges && len(console.Given(cmd, "guest", "search")) == 0 {
+			r.changesOf = nil
 		}
 
 		meters := *c // with the real clock
@@ -167,7 +182,7 @@ func (r *replay) addChanges(ctx context.Context, l *pastapi.Ledger, service *api
 		until = l.Time
 	}
 	found, err := l.AddChanges(ctx, write, until)
-	if !found {
+	if !found && r.listsChanges {
 		l.Warnings = append(l.Warnings, "no changes of the gateway are included. If it is on, an export has them in FILE-changes")
 	}
 	return err

@@ -98,7 +98,7 @@ deletions of its disks and backups.`,
 		},
 	}
 
-	asof.Register(a.Console, cmd, &f, asof.Ops)
+	asof.RegisterWithRenames(a.Console, cmd, &f, asof.Ops, changesOfExport)
 	fl := cmd.Flags()
 	fl.BoolVar(&l.all, "all", false, "all ops, not just those in flight")
 	fl.StringSliceVar(&l.states, "state", nil, "ops in one of these states: "+strings.Join(listStates, ", "))
