@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/socketdir"
 )
 
 // Claimed returns a persistent volume of Kubernetes.
@@ -58,8 +59,12 @@ func OneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 		t.Fatal(err)
 	}
 
+	dir, err := socketdir.Make() // the service's socket is in there
+	NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	server := bubbletest.ServeCluster(t, sim, pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
-	c, err = config.Load(New(t, filepath.Join(t.TempDir(), "w")), append(environ,
+	c, err = config.Load(New(t, filepath.Join(dir, "w")), append(environ,
 		"WRIT_HOST_PROXMOX_URL="+server.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE="+writtest.File(t, "secret", "secret\n"),
 		"WRIT_LISTEN=127.0.0.1:0", "WRIT_INSTANCE=test",
 	))
