@@ -2,6 +2,7 @@ package requesttest
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,8 @@ import (
 )
 
 // ScannedViews are [request.Views] that read a whole ledger for each answer, so they never lag. They store no statuses, and
-// know no late calls. Their lists of requests ignore queries, and include those that have ended.
+// know no late calls. Their lists of requests ignore queries, and include those that have ended. TestScannedViewsAnswerAsTheServicesDo
+// compares them with the real ones.
 type ScannedViews struct {
 	Ledger  eventstore.Store
 	Clients *client.Book
@@ -41,7 +43,13 @@ func (v ScannedViews) List(ctx context.Context, _ string, _ request.Query) ([]op
 
 // WithPrefix implements [request.Lister].
 func (v ScannedViews) WithPrefix(ctx context.Context, prefix string) ([]op.Nonce, error) {
-	all, err := v.Open(ctx)
+	requests, err := v.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	calls, err := v.calls(ctx)
+	all := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(requests, maps.Keys(calls)))))
 	return slices.DeleteFunc(all, func(n op.Nonce) bool { return !strings.HasPrefix(string(n), prefix) }), err
 }
 
