@@ -241,12 +241,17 @@ func (in *activityInput) excludedLists(q status.Query) (excluded []bool, noChang
 	noOps := in.Kind == "change"
 
 	noDecisions := onlyOps || q.Class != "" || !in.Decisions || in.Kind != "" || len(q.Outcomes) > 0
-	noChanges = onlyOps || q.Class != "" || q.Signer != ""
-	wantsDestroys := in.Orders && q.Class == op.GuestDestroy && !onlyOps && q.Signer == ""
+
+	// Changes have no signer and no class. But a destroy outside writ counts as one of the class guest-destroy.
+	onlySigned := onlyOps || q.Signer != ""
+	noChanges = onlySigned || q.Class != ""
+	wantsDestroys := in.Orders && q.Class == op.GuestDestroy
+	noOutside := onlySigned || (noChanges && !wantsDestroys)
 
 	noOrders := noOps || filtersByAttempt
-	noRefusals := noOrders || q.Identity != "" || q.Signer != "" || (len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, status.Refused))
-	return []bool{noOps, noChanges, noChanges && !wantsDestroys, noDecisions, noDecisions, noChanges, noOrders, noRefusals}, noChanges
+	wantsOtherOutcomes := len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, status.Refused)
+	noRefusals := noOrders || q.Identity != "" || q.Signer != "" || wantsOtherOutcomes
+	return []bool{noOps, noChanges, noOutside, noDecisions, noDecisions, noChanges, noOrders, noRefusals}, noChanges
 }
 
 // changesElsewhere says whose changes a list lacks. Each instance only has those that passed its own gateway.

@@ -2,7 +2,12 @@
 
 package browser
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+)
 
 func TestActivityTellsGuestsApart(t *testing.T) {
 	s, alice, bob, _ := startBusySite(t)
@@ -57,4 +62,50 @@ func TestDestroyOutsideWritLinksToItsOwnStory(t *testing.T) {
 	bob.goes("#/ops")
 	bob.clicks("old-shop was destroyed outside writ")
 	bob.sees("bob tried to keep old-shop")
+}
+
+func TestActivityHasEveryOrderAndRefusal(t *testing.T) {
+	s, alice, bob, carol := startBusySite(t)
+	s.addVM(210, "old-shop")
+	alice.asksWhy(210, "INV-17 is unpaid")
+	s.addVM(110, "web-110")
+	destroy := alice.asksWhy(110, "INV-170 is unpaid")
+	bob.approves(destroy)
+	carol.approves(destroy)
+	carol.sees("web-110 was destroyed")
+
+	s.addVM(204, "payroll")
+	unsigned := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 204}}}
+	s.Service.Engine.RunSignedJob(t.Context(), job.Submission{Intent: unsigned, SubmittedBy: "stranger"})
+	alice.rests()
+	carol.rests()
+
+	s.part("a waiting removal is found by its reason", func(*testing.T) {
+		bob.open("/#/ops/INV-17")
+		bob.sees("old-shop", "INV-17 is unpaid")
+		bob.seesNo("web-110")
+	})
+
+	s.part("a move into the recycle bin has its removal's reason, and links to it", func(*testing.T) {
+		bob.open("/#/ops/old-shop")
+		bob.clicks("old-shop was put into the recycle bin")
+		bob.sees("Requester alice", "INV-17 is unpaid")
+		bob.clicks("Read the request")
+		bob.sees("Keep it")
+	})
+
+	s.part("a refused writ is shown as a claim", func(*testing.T) {
+		bob.open("/#/ops")
+		bob.clicks("Not done")
+		bob.sees("A writ was refused", "Its sender claimed", "stranger")
+		bob.open("/#/guest/204")
+		bob.sees("Refused writs", "only claimed this number")
+	})
+
+	s.part("today's destroys", func(*testing.T) {
+		bob.open("/#/ops////today")
+		bob.sees("old-shop", "today")
+		bob.clicks("Destroyed")
+		bob.until("only sees the destroy", `() => read().includes('web-110 was destroyed') && !read().includes('old-shop')`)
+	})
 }
