@@ -5,7 +5,7 @@ version: "2"
 run:
   timeout: 30m
   tests: true
-  build-tags: [browser]
+  build-tags: [slow]
 
 issues:
   max-issues-per-linter: 0

@@ -26,7 +26,7 @@ type selection struct {
 // selections returns the go test commands in files of the repository, except those for all packages.
 func selections(t *testing.T, files ...string) (all []selection) {
 	t.Helper()
-	command := regexp.MustCompile("(WRIT_TEST_LEVEL=long )?go test [^`\n]*")
+	command := regexp.MustCompile("go test [^`\n]*")
 	folder, run := regexp.MustCompile(` \./([\w/]*\w)`), regexp.MustCompile(` -run '?([^' ]+)`)
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join("..", file))
@@ -34,7 +34,7 @@ func selections(t *testing.T, files ...string) (all []selection) {
 			t.Fatal(err)
 		}
 		for _, m := range command.FindAllStringSubmatch(string(text), -1) {
-			s := selection{line: file + ": " + m[0], long: m[1] != ""}
+			s := selection{line: file + ": " + m[0], long: strings.Contains(m[0], " -tags long")}
 			for _, p := range folder.FindAllStringSubmatch(m[0], -1) {
 				s.packages = append(s.packages, p[1])
 			}

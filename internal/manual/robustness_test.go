@@ -3,6 +3,7 @@ package manual
 import (
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
 	"path/filepath"
@@ -57,13 +58,13 @@ func TestSkippedGuardsAreNoticed(t *testing.T) {
 // A callGraph has the names of what each function calls. Methods with the same name count as one function.
 type callGraph map[string][]string
 
-// skipping are the functions of testing, slowtest and writtest that can skip a test.
-var skipping = []string{"Skip", "Skipf", "SkipNow", "OnlyInCI", "OnlyInLongRun", "Program", "OtherPrograms"}
+// skipping are the functions of testing and slowtest that can skip a test.
+var skipping = []string{"Skip", "Skipf", "SkipNow", "OnlyInCI", "OnlyInLongRun", "Program"}
 
 // checkAlwaysRuns fails if a test is missing, or if it or one of its helpers can skip it.
 func (g callGraph) checkAlwaysRuns(test string) error {
 	if _, exists := g[test]; !exists {
-		return fmt.Errorf("the package has no %s", test)
+		return fmt.Errorf("the package has no quick %s", test)
 	}
 	reached := []string{test}
 	for i := 0; i < len(reached); i++ {
@@ -88,6 +89,10 @@ func testFunctions(t *testing.T, dir string) callGraph {
 	}
 	graph := make(callGraph)
 	for _, path := range paths {
+		if isQuick, _ := build.Default.MatchFile(filepath.Split(path)); !isQuick {
+			continue
+		}
+
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

@@ -1,46 +1,48 @@
-// Package slowtest reads the one switch that chooses tests and their cases, the variable WRIT_TEST_LEVEL:
+// Package slowtest reads the one switch that chooses tests and their cases, which is a build tag:
 //
-//	unset  the quick tests, which need only Go
-//	slow   also what CI runs for every change
-//	long   also what takes many minutes
+//	none  the quick tests, which need only Go
+//	slow  also what CI runs for every change
+//	long  also what takes many minutes
 //
-// A test that takes more than about a second is slow, unless internal/manual/testdata/guarantees.txt names it as the
-// guard of a guarantee.
+// The tests below cmd/writ have the constraint "slow || long", so that the quick level doesn't compile them. Elsewhere, a test is slow
+// if it takes more than about a second, unless internal/manual/testdata/guarantees.txt names it as the guard of a guarantee.
 package slowtest
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
+	"runtime/debug"
+	"slices"
+	"strings"
 	"testing"
 )
 
-// Variable is the name of the switch.
-const Variable = "WRIT_TEST_LEVEL"
-
-// level must read the variable on every call. go test only notices variables that running tests read, and would
-// otherwise answer from its cache of another level.
-func level() string {
-	value := os.Getenv(Variable)
-	switch value {
-	case "", "slow", "long":
-		return value
-	default:
-		panic(fmt.Sprintf("%s is %q: set it to slow or long, or unset it for the quick tests", Variable, value))
+// hasTag asks the test program for its tags. With a tagged file here, each level would compile all tests again.
+func hasTag(tag string) bool {
+	if level := os.Getenv("WRIT_TEST_LEVEL"); level != "" { // ignoring it would skip the tests that it asks for
+		panic("unset WRIT_TEST_LEVEL, and run go test -tags " + level)
 	}
+
+	build, ok := debug.ReadBuildInfo()
+	if !ok {
+		panic("the test program has no build information, so its level is unknown")
+	}
+	return slices.ContainsFunc(build.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "-tags" && slices.Contains(strings.Split(s.Value, ","), tag)
+	})
 }
 
 // Wanted reports whether the level is slow or long.
-func Wanted() bool { return level() != "" }
+func Wanted() bool { return hasTag("slow") || LongWanted() }
 
 // LongWanted reports whether the level is long.
-func LongWanted() bool { return level() == "long" }
+func LongWanted() bool { return hasTag("long") }
 
 // OnlyInCI skips a test at the quick level.
 func OnlyInCI(tb testing.TB) {
 	tb.Helper()
 	if !Wanted() {
-		tb.Skipf("a slow test: set %s=slow to run it", Variable)
+		tb.Skip("a slow test: add -tags slow to run it")
 	}
 }
 
@@ -48,7 +50,7 @@ func OnlyInCI(tb testing.TB) {
 func OnlyInLongRun(tb testing.TB) {
 	tb.Helper()
 	if !LongWanted() {
-		tb.Skipf("a long test: set %s=long to run it", Variable)
+		tb.Skip("a long test: add -tags long to run it")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Phrases in the record, and their everyday wording. It is made of notice.Rewordings:
-// go test ./cmd/writ/e2e/browser -run Rewords -update
+// go test -tags slow ./cmd/writ/e2e/browser -run Rewords -update
 
 export const rewordings = new Map([
   ["no node of the quorate cluster", "no node of the cluster"],

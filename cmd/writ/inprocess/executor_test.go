@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package inprocess_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestRecoveryDecidesAfterExecutorMisbehaves(t *testing.T) {
@@ -34,9 +35,6 @@ func TestRecoveryDecidesAfterExecutorMisbehaves(t *testing.T) {
 		"not sent, yet a task":    {true, func(upid, _ string) (string, error) { return upid, inprocess.ErrNotSent }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if !strings.HasPrefix(name, "error") {
-				slowtest.OnlyInCI(t)
-			}
 			bubbletest.Run(t, func(t *testing.T) {
 				s, log := newSite(t), new(strings.Builder)
 				var calls []inprocess.Call

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package inprocess_test
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/inprocess"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const killVariable = "WRIT_TEST_KILL_AT"
@@ -39,7 +40,6 @@ func runUntilKilled(moment string) {
 }
 
 func TestKilledProgramDestroysAtMostOnce(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for moment, c := range map[string]struct {
 		atPath          string // the host kills the program when it gets such a request
 		calls, destroys int

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package inprocess_test
 
 import (
@@ -11,11 +13,9 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestUnreadableWritIsRecordedAsMalformed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	withService(t, func(t *testing.T, s *site, opened *inprocess.Service) {
 		half, binary := s.writ[:300], []byte("\x1f\x8b")
 		wantRefused(t, opened.RunJob(t.Context(), destroy(100), half, forbidden(t)), gate.Malformed)

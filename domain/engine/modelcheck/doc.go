@@ -18,5 +18,5 @@
 // The judge doesn't use the engine. It compares the bytes on record with what happened to the target.
 //
 //	go test ./domain/engine/modelcheck                        # the smallest worlds
-//	WRIT_TEST_LEVEL=long go test ./domain/engine/modelcheck   # all worlds
+//	go test -tags long ./domain/engine/modelcheck   # all worlds
 package modelcheck

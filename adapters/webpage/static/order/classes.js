@@ -1,5 +1,5 @@
 // What each class of order is. It is made of the program's own description:
-// go test ./cmd/writ/e2e/browser -run EveryClass -update
+// go test -tags slow ./cmd/writ/e2e/browser -run EveryClass -update
 
 /**
  * @typedef {{name: string, required?: boolean, on?: string[], loss?: string}} Param

@@ -1,7 +1,9 @@
+//go:build slow || long
+
 // Package advice tests the law that advice works when it is followed literally.
 //
-//	WRIT_TEST_LEVEL=long go test ./cmd/writ/e2e/advice
-//	WRIT_TEST_LEVEL=long go test ./cmd/writ/e2e/advice -v -run Followed/WritDown    also prints what the person read and typed
+//	go test -tags long ./cmd/writ/e2e/advice
+//	go test -tags long ./cmd/writ/e2e/advice -v -run Followed/WritDown    also prints what the person read and typed
 //
 // Each row of the table causes one trouble in an installation that writ setup has made, in simulated time. A person then follows the
 // alert's runbook, or the remedy in writ status. The person can only type commands and take steps that this advice contains.

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package advice
 
 import (
@@ -8,12 +10,10 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
 func TestReviewedLateCallSpoilsNoLaterAudit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		s := newSite(t, disk, false)
 		destroyLate(s)

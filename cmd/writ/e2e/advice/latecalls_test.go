@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package advice
 
 import (
@@ -12,12 +14,10 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // TestLateCallIsAnAlarm plays the rows about late calls for every change, because no other test has them in the whole service.
 func TestLateCallIsAnAlarm(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, r := range table {
 		if r.kind == attention.LateCall {
 			t.Run(r.when, func(t *testing.T) { play(t, r) })
@@ -26,7 +26,6 @@ func TestLateCallIsAnAlarm(t *testing.T) {
 }
 
 func TestCallAfterSettlementAsDoneIsAnAlarm(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		s := newSite(t, disk, false)
 
@@ -51,7 +50,6 @@ func TestCallAfterSettlementAsDoneIsAnAlarm(t *testing.T) {
 }
 
 func TestHarmlessTasksAreNoLateCalls(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		s := newSite(t, disk, false)
 
@@ -76,7 +74,6 @@ func TestHarmlessTasksAreNoLateCalls(t *testing.T) {
 }
 
 func TestCleanUpOfFailedBackupIsNoLateCall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		s := newSite(t, disk, false)
 		s.Sim.AddStorage(pvesim.Storage{ID: "san", Type: "lvm", Content: []string{"images"}, SafeRemove: true})

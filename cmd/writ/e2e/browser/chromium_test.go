@@ -1,4 +1,4 @@
-//go:build browser
+//go:build slow || long
 
 package browser
 
@@ -13,7 +13,6 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestMain(m *testing.M) {
@@ -68,7 +67,6 @@ var startChromium = sync.OnceValues(func() (context.Context, error) {
 // chromium returns the context of the one Chromium that all tests share.
 func chromium(t *testing.T) context.Context {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	ctx, err := startChromium()
 	if err != nil {
 		t.Fatalf("no Chromium (Debian's package %s): %v", chromiumProgram, err)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package browser
 
 import (
@@ -71,7 +73,7 @@ func TestEveryClassIsOnThePage(t *testing.T) {
 		return all
 	}
 	var file bytes.Buffer
-	file.WriteString("// What each class of order is. It is made of the program's own description:\n// go test ./cmd/writ/e2e/browser -run EveryClass -update\n\n")
+	file.WriteString("// What each class of order is. It is made of the program's own description:\n// go test -tags slow ./cmd/writ/e2e/browser -run EveryClass -update\n\n")
 	file.WriteString(pageClassTypes + "export const classes = [\n")
 	for _, d := range class.All() {
 		subject, known := subjects[d.Expects]

@@ -13,6 +13,4 @@
 //
 // Nothing waits for a fixed time: sees and clicks wait until the page changes. A test fails
 // if the page writes an error to the console, throws, or breaks its Content Security Policy.
-//
-// The tests that drive Chromium need WRIT_TEST_LEVEL=slow and -tags browser. The tag spares the quick run from compiling them.
 package browser

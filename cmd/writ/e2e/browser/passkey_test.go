@@ -1,4 +1,4 @@
-//go:build browser
+//go:build slow || long
 
 package browser
 
@@ -60,10 +60,7 @@ func TestPasskeySignsAsOpenSSHChecks(t *testing.T) {
 func opensshAccepts(t *testing.T, person, key, namespace string, message, signature []byte) {
 	t.Helper()
 	keygen, err := exec.LookPath("ssh-keygen")
-	if err != nil && !slowtest.Wanted() {
-		t.Logf("not checked by OpenSSH: %v", err)
-		return
-	}
+	slowtest.Need(t, "the program ssh-keygen", err == nil)
 	dir := t.TempDir()
 	sig, err := sshsig.ParseSignature(signature)
 	if err != nil {

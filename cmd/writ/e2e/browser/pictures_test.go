@@ -1,4 +1,4 @@
-//go:build browser
+//go:build slow || long
 
 package browser
 
@@ -27,7 +27,7 @@ var picturesDir = flag.String("pictures", "", "make the pictures of the README a
 
 // TestReadmePictures makes them:
 //
-//	WRIT_TEST_LEVEL=slow go test -tags browser ./cmd/writ/e2e/browser -run ReadmePictures -pictures "$PWD/docs/pictures"
+//	go test -tags slow ./cmd/writ/e2e/browser -run ReadmePictures -pictures "$PWD/docs/pictures"
 func TestReadmePictures(t *testing.T) {
 	if *picturesDir == "" {
 		t.Skip("pictures: -pictures DIR")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package browser
 
 import (
@@ -45,7 +47,7 @@ func TestScriptsUseEverydayWords(t *testing.T) {
 
 func TestPageRewordsAsNoticesDo(t *testing.T) {
 	var script strings.Builder
-	script.WriteString("// Phrases in the record, and their everyday wording. It is made of notice.Rewordings:\n// go test ./cmd/writ/e2e/browser -run Rewords -update\n\nexport const rewordings = new Map([\n")
+	script.WriteString("// Phrases in the record, and their everyday wording. It is made of notice.Rewordings:\n// go test -tags slow ./cmd/writ/e2e/browser -run Rewords -update\n\nexport const rewordings = new Map([\n")
 	for pair := range slices.Chunk(notice.Rewordings(), 2) {
 		fmt.Fprintf(&script, "  [%q, %q],\n", pair[0], pair[1])
 	}

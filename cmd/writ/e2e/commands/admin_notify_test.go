@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // runNotifyTest runs writ notify test for one recipient with more keys. The files are beside the configuration.
@@ -70,7 +71,6 @@ func TestNotifyTestReportsClosedConnection(t *testing.T) {
 }
 
 func TestCollectorsGetClientCertificates(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	certFile, keyFile := writtest.Certificate(t)
 	otherCert, otherKey := writtest.Certificate(t)

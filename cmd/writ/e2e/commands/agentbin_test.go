@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An agentWithBin is an agent whose guests go into the recycle bin once bob approves.
@@ -83,7 +84,6 @@ func (a *agentWithBin) approved(id string) agentsRequest {
 }
 
 func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		a := newAgentWithBin(t, pvesim.Guest{
 			Kind: pvesim.QEMU, VMID: 106, Name: "db-2", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: true,
@@ -121,7 +121,6 @@ func TestAgentReadsRecordedStateOfItsGuest(t *testing.T) {
 }
 
 func TestApprovedGuestsInBinDontCountAsOpenRequestsOfAgent(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		var guests []pvesim.Guest
 		for i := range request.MaxOpenOfAgent {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -27,7 +29,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const agentPolicy = `version: 1
@@ -164,7 +165,6 @@ func asking(key, reason string) object {
 // Each tool calls exactly these routes, and the scope agent allows exactly them. None approves, settles, submits or
 // changes a policy.
 func TestToolsOnlyAsk(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		address, called := recordRoutes(t, newAgentSite(t))
 		c := connectAgentAt(t, address, "of an agent", "", nil)
@@ -235,7 +235,6 @@ func TestToolsOnlyAsk(t *testing.T) {
 }
 
 func TestAgentRequestsOperation(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newAgentSite(t)
 		c := connectAgent(s, "of an agent", "", nil)
@@ -305,7 +304,6 @@ func TestAgentRequestsOperation(t *testing.T) {
 
 // Clients that can open links are asked to, once for each request. The answer is the same as for others.
 func TestLinkIsElicited(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newAgentSite(t)
 		for _, version := range []string{"2025-11-25", ""} {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Gemini takes one type for each member, and items for each array.
@@ -53,7 +54,6 @@ func TestToolSchemasHaveOneTypeAndEnums(t *testing.T) {
 }
 
 func TestToolErrorsNameTheToolsFields(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		c := connectAgent(newAgentSite(t), "of an agent", "", nil)
 		expect := func(tool string, args object, field string) {
@@ -84,7 +84,6 @@ func TestToolErrorsNameTheToolsFields(t *testing.T) {
 }
 
 func TestFailedElicitationStillReturnsIDAndLink(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newAgentSite(t)
 		options := &mcp.ClientOptions{
@@ -113,7 +112,6 @@ func TestFailedElicitationStillReturnsIDAndLink(t *testing.T) {
 }
 
 func TestFindGuestPagesWithAgeAndLastStart(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		var guests []pvesim.Guest
 		for vmid := 200; vmid < 225; vmid++ {

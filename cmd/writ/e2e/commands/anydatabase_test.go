@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -5,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -38,7 +39,7 @@ const (
 //
 // The database must hold no ledger yet. The test needs nothing but its own binary:
 //
-//	go test -c -o writ.test ./cmd/writ/e2e/commands
+//	go test -tags slow -c -o writ.test ./cmd/writ/e2e/commands
 //	WRIT_TEST_ESDB='esdb://node:2113?tlsCAFile=/ca.crt' WRIT_TEST_ESDB_USER=writ WRIT_TEST_ESDB_PASSWORD_FILE=/writ.password \
 //	  ./writ.test -test.run TestServiceWithEventStoreDB -test.v
 func TestServiceWithEventStoreDB(t *testing.T) {

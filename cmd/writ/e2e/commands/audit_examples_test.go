@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -27,7 +29,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -199,7 +200,6 @@ func otherEncodings(t *testing.T, text string) map[string]string {
 
 func buildCheckExport(t *testing.T) (program string) {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	program = filepath.Join(t.TempDir(), "check-export")
 	source := writtest.File(t, "main.go", read(t, filepath.Join(repository, "docs", "examples", "check-export", "main.go")))
 	build := exec.Command("go", "build", "-o", program, source)
@@ -297,7 +297,6 @@ func TestCheckExportAgreesWithAudit(t *testing.T) {
 
 // The forgeries have new chains, so only the script's other checks can find them.
 func TestCheckOpGivesVerdict(t *testing.T) {
-	writtest.OtherPrograms(t)
 	must(t, requireTools("jq", "ssh-keygen", "openssl", "xxd"))
 	script, err := filepath.Abs(filepath.Join(repository, "docs", "examples", "check-op.sh"))
 	must(t, err)

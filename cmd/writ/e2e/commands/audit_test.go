@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -17,7 +19,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pebblestore"
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -25,21 +26,18 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/internal/golden"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
 // TestAuditScript runs testdata/audit/*.txtar: people audit a ledger that a service wrote.
 func TestAuditScript(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	runAuditScripts(t, false)
 }
 
 // TestWithAuditByHand also runs docs/examples/check-op.sh, which uses other programs only.
 func TestWithAuditByHand(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	runAuditScripts(t, true)
 }

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && (slow || long)
 
 package commands
 
@@ -14,7 +14,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // guideCommands returns the commands that docs/guides/auditors.md prints, in order.
@@ -55,7 +54,6 @@ func guidedSite(t *testing.T) *servicetest.World {
 }
 
 func TestAuditorsGuide(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	commands := guideCommands(t)
 	s := guidedSite(t)
 	t.Chdir(t.TempDir())

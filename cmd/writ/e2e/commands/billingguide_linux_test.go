@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -11,7 +13,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A billingDesk is the terminal of a person who follows docs/guides/billing.md.
@@ -77,7 +78,6 @@ func newBillingDesk(t *testing.T) *billingDesk {
 }
 
 func TestBillingGuide(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	needTools(t, "bash", "curl", "jq")
 	guide := read(t, filepath.Join(repository, "docs/guides/billing.md"))
 	d := newBillingDesk(t)

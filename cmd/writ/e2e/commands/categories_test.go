@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -12,9 +14,7 @@ import (
 
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // startKillableEventstore runs writ eventstore as a process of its own.
@@ -50,7 +50,6 @@ func followCategory(t *testing.T, url string, from esdb.StreamPosition) *subscri
 }
 
 func TestWithOfficialClientsCategoryResumesAfterKill(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	node := nodeExample(t)
 	script, err := os.ReadFile("testdata/category.mjs")

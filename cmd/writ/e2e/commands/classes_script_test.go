@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -23,7 +25,6 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Every class runs once from the command line to the simulated host.
@@ -70,7 +71,6 @@ func TestEveryClassHasAScript(t *testing.T) {
 // volume-deleted:local-lvm:vm-300-disk-0.
 func TestClassScript(t *testing.T) {
 	t.Parallel()
-	slowtest.OnlyInCI(t)
 	must(t, requireTools("jq"))
 	testscript.Run(t, testscript.Params{
 		Dir:                 filepath.Join("testdata", "classes"),

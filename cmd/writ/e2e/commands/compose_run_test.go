@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -14,7 +16,6 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
@@ -281,7 +282,6 @@ func (s *stage) serve(name string, environ ...string) {
 // the database, with the same certificates, user and password.
 func TestWithComposeServices(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	s := newStage(t)
 	s.moved["--listen=127.0.0.1:8006"] = "--listen=127.0.0.1:0"
 	host, stop := s.start("pvesim")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -14,7 +16,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // prepare runs the script of the service prepare, with the stage's folder as the clone.
@@ -74,7 +75,6 @@ func (s *stage) startDatabase() (projections string, stop func()) {
 
 func TestComposeStartsDatabaseUnderEitherName(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	s := newStage(t)
 	want := strings.TrimSpace(read(t, s.path("secrets/eventstore-admin-password")))
 	for _, service := range []string{"eventstore", "node1"} {
@@ -88,7 +88,6 @@ func TestComposeStartsDatabaseUnderEitherName(t *testing.T) {
 
 func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	const selectProfile, removeSimulator = "select the profile", "docker volume rm writ_simulator writ_simulator-data\n"
 	for trace, advice := range map[string]string{
 		"secrets/.gitignore": selectProfile, "secrets/ca.crt": selectProfile, "site/policy.yaml": selectProfile, "writ.env": selectProfile,
@@ -108,7 +107,6 @@ func TestComposeInstallationNeverGetsNewSecrets(t *testing.T) {
 
 func TestComposeInstallationOfOtherProfileNeverBecomesSimulator(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	refuses := func(s *stage, profile string) {
 		t.Helper()
 		if said, err := s.prepare(); err == nil || !strings.Contains(said, "COMPOSE_PROFILES="+profile) {
@@ -135,7 +133,6 @@ func TestComposeInstallationOfOtherProfileNeverBecomesSimulator(t *testing.T) {
 
 func TestComposeNamesLostVolume(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	const removeSimulator = "docker volume rm writ_simulator writ_simulator-data\n"
 	for _, c := range []struct {
 		kind, simulator, volume      string
@@ -178,9 +175,7 @@ func TestComposeNamesLostVolume(t *testing.T) {
 }
 
 func TestComposeRenewsCertificatesAndKeepsPassword(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	s := newClone(t)
 	password := s.mustPrepare("guided", "SIMULATOR=no")
 	oldAuthority := read(t, s.path("volumes/writ-secrets/ca.crt"))
@@ -200,7 +195,6 @@ func TestComposeRenewsCertificatesAndKeepsPassword(t *testing.T) {
 
 func TestComposeInstallationKeepsItsDatabase(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	s := newStage(t)
 	must(t, os.Remove(s.path("secrets/writ.key")))
 	must(t, os.Symlink("/outside/of/the/container", s.path("secrets/writ.key")))
@@ -217,7 +211,6 @@ func TestComposeInstallationKeepsItsDatabase(t *testing.T) {
 
 func TestComposeGoesFromSimulatorToRealHost(t *testing.T) {
 	t.Parallel()
-	writtest.OtherPrograms(t)
 	s := newClone(t)
 	for _, address := range []string{"0.0.0.0:7420", "0.0.0.0:7423", "0.0.0.0:7424", "127.0.0.1:7425"} {
 		s.moved[address] = porttest.Free(t)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // An operator follows the manual on a strict database, in a folder with the files that the manual names.

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func wantOutcome(w *servicetest.World, n op.Nonce, want request.Outcome) {
@@ -24,7 +25,6 @@ func wantOutcome(w *servicetest.World, n op.Nonce, want request.Outcome) {
 }
 
 func TestDeclineByNameSkipsAnotherGuestsEndedOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -44,7 +44,6 @@ func TestDeclineByNameSkipsAnotherGuestsEndedOrder(t *testing.T) {
 }
 
 func TestDeclineByNameSkipsAStrandedGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewUndoWorld(t)
 		addShop(w, 200)
@@ -59,7 +58,6 @@ func TestDeclineByNameSkipsAStrandedGuest(t *testing.T) {
 }
 
 func TestOldShutdownMakesNoDeclineLate(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -84,7 +82,6 @@ func callOnShop(w *servicetest.World, method, path string) {
 }
 
 func TestDeclineIgnoresTheOrdersOfAFormerGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -99,7 +96,6 @@ func TestDeclineIgnoresTheOrdersOfAFormerGuest(t *testing.T) {
 }
 
 func TestDeclineIgnoresACallWhoseRepeatHasSucceeded(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -117,7 +113,6 @@ func TestDeclineIgnoresACallWhoseRepeatHasSucceeded(t *testing.T) {
 }
 
 func TestNoWithoutAKeepNamesTheFreeze(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -133,7 +128,6 @@ func TestNoWithoutAKeepNamesTheFreeze(t *testing.T) {
 }
 
 func TestDeclineByIDAfterAToolsShutdownNamesTheFreeze(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)

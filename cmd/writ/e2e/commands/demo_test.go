@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A demoRun is writ demo with its own folder for temporary files.
@@ -85,7 +86,6 @@ var variable = []struct {
 }
 
 func TestDemoOutput(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t)
 	// These are meant for another installation, so the demo's processes must not use them.
@@ -100,7 +100,6 @@ func TestDemoOutput(t *testing.T) {
 }
 
 func TestDemoInterrupted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t, "--json")
 	dec := d.start()
@@ -122,7 +121,6 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t, "--keep", "--json")
 	var said struct {

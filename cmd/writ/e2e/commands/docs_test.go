@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -30,7 +32,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var (
@@ -358,7 +359,6 @@ func runInShell(t *testing.T, commands string) []byte {
 }
 
 func TestManualsStandingOrderHasUndo(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	needTools(t, "bash", "curl")
 	_, section, _ := strings.Cut(read(t, filepath.Join(repository, "docs", "gateway.md")), "\n### Make one\n")
@@ -405,7 +405,6 @@ writ keep old
 }
 
 func TestGuideForTwoPeopleRunsAsPrinted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	needTools(t, "bash")
 

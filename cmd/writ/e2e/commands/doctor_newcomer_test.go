@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newNewcomer returns a world right after writ init: the host is reachable, but has nothing of
@@ -104,7 +105,6 @@ func TestDoctorGuidesSetup(t *testing.T) {
 // doctor explains why the host can't be read, and continues. It only prints commands if users and
 // secrets are missing: run because a node is down, they would lock the service out.
 func TestDoctorWithoutHost(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		spoil func(w *servicetest.World)
 		check string

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -23,7 +25,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/golden"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const doctorPassword = "correct horse"
@@ -200,7 +201,6 @@ func TestDoctorCommandsSetUpHost(t *testing.T) {
 }
 
 func TestDoctorFindings(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	cases := map[string]struct {
 		spoil func(w *servicetest.World)
 		code  int
@@ -392,7 +392,6 @@ func TestDoctorCommandsRepairHost(t *testing.T) {
 
 // doctor asks a running service. Otherwise it opens the ledger without changing it.
 func TestDoctorWithRunningService(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	setUpByDoctor(w)
 	t.Setenv("WRIT_LISTEN", "127.0.0.1:0")

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && (slow || long)
 
 package commands
 
@@ -9,11 +9,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestApproverIsWarnedOfKeyThatEnds(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for days, endsBeforeDestroy := range map[int]bool{10: true, 20: false} {
 		bubbletest.Run(t, func(t *testing.T) {
 			m := newTeam(t)

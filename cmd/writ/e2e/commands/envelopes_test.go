@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func indented(t *testing.T, text []byte) []byte {
@@ -41,7 +42,6 @@ func reordered(t *testing.T, file []byte, edit func(document []byte) []byte) []b
 }
 
 func TestHTTPAcceptsAnEnvelopeInAnyLayout(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
@@ -71,7 +71,6 @@ func TestHTTPAcceptsAnEnvelopeInAnyLayout(t *testing.T) {
 }
 
 func TestUnreadableFileIsRecordedAsMalformed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()

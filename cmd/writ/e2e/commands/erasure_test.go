@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // addCustomer gives VMID 201 to a server, and backs it up several times. Its identity is new unless like has one.
@@ -58,7 +59,6 @@ func erasureOf(w *servicetest.World, order op.Nonce) ops.GuestBackups {
 }
 
 func TestErasureOnlyListsTheBackupsOfTheDestroyedGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		_, earlier := addCustomer(w, "shop", pvesim.Guest{}, 1)
@@ -92,7 +92,6 @@ func TestErasureOnlyListsTheBackupsOfTheDestroyedGuest(t *testing.T) {
 }
 
 func TestErasureSparesARestoredGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		first, own := addCustomer(w, "shop", pvesim.Guest{}, 2)
@@ -113,7 +112,6 @@ func TestErasureSparesARestoredGuest(t *testing.T) {
 }
 
 func TestErasureNeedsAnOrderThatHasDestroyedAGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		_, backups := addCustomer(w, "shop", pvesim.Guest{}, 1)
@@ -146,7 +144,6 @@ func askDeletion(w *servicetest.World, backup string) request.Request {
 }
 
 func TestApproversAreWarnedIfAnExistingGuestLosesItsLastBackup(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		wantWarning := func(when string, r request.Request, want bool) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A teller is a service that says one thing to each request, and hangs up.
@@ -100,7 +101,6 @@ func (u *until) Write(b []byte) (int, error) {
 
 // A proxy answers while the service restarts.
 func TestTailFollowsAcrossProxyErrors(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		said := &teller{anEvent(t, 1, "A", "{}"), func(w http.ResponseWriter, _ string) {
 			w.Header().Set("Content-Type", "text/html")

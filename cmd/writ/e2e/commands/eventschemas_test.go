@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -16,7 +18,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/catalog"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An exportedEvent is a line of writ audit export.
@@ -168,10 +169,6 @@ func TestSchemasAcceptReleasedEvents(t *testing.T) {
 	var events []exportedEvent
 	for _, archive := range archives {
 		isInstallation := filepath.Base(archive) == installationArchive
-		if isInstallation && !slowtest.Wanted() {
-			continue
-		}
-
 		dir := t.TempDir()
 		must(t, unpack(archive, dir))
 		dir = filepath.Join(dir, strings.TrimSuffix(filepath.Base(archive), ".tar.gz"))
@@ -185,7 +182,6 @@ func TestSchemasAcceptReleasedEvents(t *testing.T) {
 }
 
 func TestSchemasAcceptDemoEvents(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	wantValid(t, demoLedger(t))
 }

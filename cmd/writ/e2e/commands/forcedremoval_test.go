@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // forceRemoval lets the tool remove a running container. The stop runs under a standing order, and hangs until it is released.
@@ -47,7 +48,6 @@ func forceRemoval(w *servicetest.World) (orders map[op.Class]op.Nonce, release f
 }
 
 func TestNoDuringTheStopOfAForcedRemovalEndsTheRemoval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		orders, release := forceRemoval(w)
@@ -61,7 +61,6 @@ func TestNoDuringTheStopOfAForcedRemovalEndsTheRemoval(t *testing.T) {
 }
 
 func TestNoAfterTheStopOfAForcedRemovalEndsOnlyThatRemoval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		orders, release := forceRemoval(w)
@@ -82,7 +81,6 @@ func TestNoAfterTheStopOfAForcedRemovalEndsOnlyThatRemoval(t *testing.T) {
 }
 
 func TestNoToAStopSparesTheForcedRemovalOfAnotherGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		orders, release := forceRemoval(w)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -16,13 +18,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const notesWithControls = "\x1b[32mtulip\x1b[0m\x00\f <b>end</b>"
 
 func TestGuestWithControlCharactersInNotesPassesThroughBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		t.Run(string(kind), func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) { recycleWithNotes(t, kind) })

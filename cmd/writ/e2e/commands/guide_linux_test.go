@@ -1,8 +1,9 @@
+//go:build slow || long
+
 package commands
 
 import (
 	"bufio"
-	"fmt"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
@@ -21,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var snippetForm = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```")
@@ -84,7 +84,6 @@ func impatientProxy(t *testing.T, service string) string {
 }
 
 func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	needTools(t, "bash", "curl")
 	walk, outputs := stepsIn(t, read(t, filepath.Join(repository, "docs/guides/submit-subscribe-query.md")))
@@ -104,7 +103,6 @@ func TestSubmitSubscribeQueryAsPrinted(t *testing.T) {
 }
 
 func TestFirstProgramAsPrinted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	needTools(t, "bash", "curl", "timeout", "openssl", "node")
 	t.Run("go", func(t *testing.T) {
 		program := filepath.Join(t.TempDir(), "order-go")
@@ -185,7 +183,6 @@ func followProgramsGuide(t *testing.T, printed, program string, subscribe []stri
 }
 
 func TestServiceRunsAfterPastingSubscribersPage(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	needTools(t, "bash")
 	snippets := snippetForm.FindAllStringSubmatch(read(t, filepath.Join(repository, "docs/subscribers.md")), -1)
 	s := newLonelySite(t)

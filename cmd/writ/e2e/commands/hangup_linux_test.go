@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -8,12 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestHangupInterruptsARehearsal(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 
 	// Under nohup, the command would inherit an ignored SIGHUP. A signal that this process handles is reset instead.
@@ -47,7 +46,6 @@ func TestHangupInterruptsARehearsal(t *testing.T) {
 }
 
 func TestSetupAndRehearsalsSurviveAClosedPipe(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	reader, pipe, err := os.Pipe()
 	if err != nil {
@@ -69,7 +67,6 @@ func TestSetupAndRehearsalsSurviveAClosedPipe(t *testing.T) {
 }
 
 func TestSetupRemovesRootsTokenAfterAClosedPipe(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()

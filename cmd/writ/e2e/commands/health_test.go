@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/outside"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newSetUpSite returns a world in which writ setup has run, and the users that its host had before.
@@ -122,7 +123,6 @@ func removeGuest(t *testing.T, s *servicetest.World, url string, vmid int) {
 
 // Whatever breaks, writ status and writ doctor both fail, or a Remove still works.
 func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s, before := newSetUpSite(t, "--no-guest", "--recycle-bin", "14d")
 	breakages := breakagesOf(t, s, before)
@@ -151,7 +151,6 @@ func TestAllIsWellOnlyIfRemoveWorks(t *testing.T) {
 }
 
 func TestSetupAfterUndoRaisesNoAlarm(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s, _ := newSetUpSite(t)
 	// await returns once the service has recorded an event about the host's tasks that contains a text.

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
 
@@ -88,7 +89,6 @@ func TestDeclineByNameEndsAllOrdersDespiteABadName(t *testing.T) {
 }
 
 func TestDeclineByNameNeverGuesses(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -108,7 +108,6 @@ func TestDeclineByNameNeverGuesses(t *testing.T) {
 }
 
 func TestCallersOnlyFindTheOrdersThatTheyMayDecline(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		failCleanly(w, 911)
@@ -130,7 +129,6 @@ func TestCallersOnlyFindTheOrdersThatTheyMayDecline(t *testing.T) {
 }
 
 func TestKeepAcceptsMachinesAndContainersTogether(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		_, err := w.Sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 200, Name: "dns", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
@@ -159,7 +157,6 @@ func stopOwnCall(w *servicetest.World) op.Nonce {
 }
 
 func TestKeepOnlyMarksUndeclinedCallsOnThePresentGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		keep := func(by request.Caller) error {
@@ -192,7 +189,6 @@ func TestKeepOnlyMarksUndeclinedCallsOnThePresentGuest(t *testing.T) {
 }
 
 func TestKeepIgnoresACallWhoseRepeatHasSucceeded(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -217,7 +213,6 @@ func TestKeepIgnoresACallWhoseRepeatHasSucceeded(t *testing.T) {
 }
 
 func TestApproversNoToAStoppedCallEndsItsRepeat(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -278,7 +273,6 @@ func wantLateNoColumn(w *servicetest.World, want string) {
 }
 
 func TestLateNoIsNoExceptionIfTheAttemptHadNoEffect(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		r := askRemoval(w, op.QEMU, 911)

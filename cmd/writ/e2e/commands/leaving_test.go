@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -8,15 +10,12 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
-	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestUndoFirstNamesWhatDependsOnGateway(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const secret = "6f1c9a0e-5d7b-4c2f-8a3e-1d0c9b8a7f6e"
 		s, gateway := newStockSite(t), porttest.Free(t)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -7,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestDoctorExplainsUniqueVMIDs(t *testing.T) {
@@ -39,7 +40,6 @@ func TestDoctorExplainsUniqueVMIDs(t *testing.T) {
 }
 
 func TestSetupFollowsNextIDForTrialGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1", "--release", "9.3")
 	defer interrupt()

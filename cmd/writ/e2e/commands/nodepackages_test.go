@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -10,8 +12,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // npm lets one test install at a time: the others find what it installed.
@@ -26,9 +26,6 @@ func nodePackages(t *testing.T) string {
 	must(t, err)
 	dir, err := filepath.Abs(filepath.Join(repository, ".ci", "tools", "node", fmt.Sprintf("%.8x", sha256.Sum256(lock))))
 	must(t, err)
-	if _, err := os.Stat(dir); err != nil && !slowtest.Wanted() {
-		t.Skipf("the example for Node is not run: set %s=slow to install its packages in %s", slowtest.Variable, dir)
-	}
 	npm.Lock()
 	defer npm.Unlock()
 	err = makeOnce(dir, func(fresh string) error {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -47,7 +49,6 @@ func TestApproversReadThreeObjectionsAndAuditorsAll(t *testing.T) {
 }
 
 func TestApproversReadAKeepByWrit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		askDestroy(w, "alice")
@@ -60,11 +61,9 @@ func TestApproversReadAKeepByWrit(t *testing.T) {
 
 // The test also checks the reverse, so it notices an objection that only ends for auditors.
 func TestOverruledObjectionsWereShownToTheApprover(t *testing.T) {
-	seeds, overruled := uint64(1), 0
+	seeds, overruled := uint64(3), 0
 	if slowtest.LongWanted() {
 		seeds = 30
-	} else if slowtest.Wanted() {
-		seeds = 3
 	}
 	for seed := range seeds {
 		bubbletest.Run(t, func(t *testing.T) {

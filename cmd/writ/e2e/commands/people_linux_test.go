@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -8,11 +10,9 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestPeopleAreAskedOnTerminal(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	m := newTeam(t)
 	phone, _ := invite(m, "alice")
 	before := read(t, m.Conf.Policy.Path) + "without_approval: [{classes: [host-call], on: {topics: [shell]}}]\n"
@@ -49,7 +49,6 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 }
 
 func TestPolicyChangesAskOnlyTheirOwnQuestions(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	m := newTeam(t)
 	invite(m, "ben --second-person yes")
 	editPolicyFile(m, "undo: 14d", "undo: 1d")

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && (slow || long)
 
 package commands
 
@@ -27,7 +27,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/signedop/passkeytest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const teamPage = "https://writ.example.org"
@@ -289,7 +288,6 @@ func TestPeopleRemoveLowersNoQuorum(t *testing.T) {
 }
 
 func TestPeopleChangesFailUnlessInForce(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		key, fingerprint := newKeyPair(t)

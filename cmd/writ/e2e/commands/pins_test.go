@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -10,11 +12,9 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestUndoWaitsUntilBackupsAreUnpinned(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
 		s.Sim.AddBackupJob(100)

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && (slow || long)
 
 package commands
 
@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/policychange"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // editPolicyFile changes the policy file in an editor, and doesn't reload it.
@@ -140,7 +139,6 @@ func TestChangeShowsLinesOnlyOnRequest(t *testing.T) {
 }
 
 func TestRetiringKeyNamesStandingOrdersAndRequests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		key := addPerson(m, "ben")
@@ -236,7 +234,6 @@ func TestTokensOfRemovedPersonAreRefusedFromAnyFile(t *testing.T) {
 }
 
 func TestRequestInAnothersNameRecordsTheLogin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		key := addPerson(m, "ben")
@@ -250,7 +247,6 @@ func TestRequestInAnothersNameRecordsTheLogin(t *testing.T) {
 }
 
 func TestPreviewNamesRequestsThatLeaveTheScope(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		wantRun(m, "request 105 --reason retired", 0)
@@ -260,7 +256,6 @@ func TestPreviewNamesRequestsThatLeaveTheScope(t *testing.T) {
 }
 
 func TestLongerRecycleBinRequestsGuestsAgain(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		key := addPerson(m, "ben")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -9,11 +11,9 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSignersReadTheChangeInPowers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t)
 		putKeyAtHome(s)
@@ -67,7 +67,6 @@ func TestSignerReadsWhatAnOverruledOrderAllowsIfItIsAddedLater(t *testing.T) {
 }
 
 func TestSetupShowsTheChangeInPowers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t, "--empty-bin", "yes")
 		wantRun(s, "setup --yes --empty-bin no", 0, "This ends or narrows", "root@pam can remove")

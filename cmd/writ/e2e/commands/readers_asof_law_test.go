@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -23,7 +25,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -102,7 +103,6 @@ func compare(t *testing.T, s snapshot, flags ...string) {
 // The law: in every recorded fact, the answer as of a moment equals what the running service said then.
 // Each event needs a moment of its own, so this test uses the real clock.
 func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := servicetest.NewRecyclingWorld(t)
 	moments := []snapshot{askService(t, w)}
 	nonces := w.FillLedger()
@@ -141,7 +141,6 @@ func TestAnswerAsOfAMomentEqualsWhatTheServiceSaidThen(t *testing.T) {
 }
 
 func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewUndoWorld(t)
 		w.AllowRemovals("terraform@pve!tf", "1s")
@@ -181,7 +180,6 @@ func TestAnswerAsOfAMomentWithAnOpInFlightAndADueGuest(t *testing.T) {
 
 // A late no is an objection although its op isn't void.
 func TestAnswerAsOfAMomentHasTheSameObjections(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -206,7 +204,6 @@ func TestAnswerAsOfAMomentHasTheSameObjections(t *testing.T) {
 
 // For a guest in the recycle bin, the search for objections is the first reader of the list of ops, and it has a timeout.
 func TestSlowReplayFindsAllObjections(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewUndoWorld(t)
 		w.Remove(911)

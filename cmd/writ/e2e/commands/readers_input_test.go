@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // typedReason has a phrase that writ rewords in its own texts, and a second line.
@@ -35,7 +36,6 @@ func wantQuoted(t *testing.T, reader, said string) {
 }
 
 func TestReadersQuoteReasons(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	ofOrder := []string{
 		"status ID", "requests show ID", "ops show ID", "ops --all", "changes", "audit why 105", "audit why ID", "events tail",
 	}

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -29,7 +31,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
 
@@ -78,7 +79,6 @@ var readers = map[string]func(audience, placed) (faults []string){
 }
 
 func TestReadersAgreeOnWhoAskedForWhatAndWhy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		a := audience{office: newOffice(t)}
 		a.addCallers()
@@ -281,7 +281,6 @@ func checkTerminal(a audience, p placed) (faults []string) {
 }
 
 func TestApproverFindsARemovalThatWaits(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
@@ -293,7 +292,6 @@ func TestApproverFindsARemovalThatWaits(t *testing.T) {
 }
 
 func TestCollectorsGetTheTermsOfAStandingOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		upTo := o.Collect()
@@ -310,7 +308,6 @@ func TestCollectorsGetTheTermsOfAStandingOrder(t *testing.T) {
 }
 
 func TestChangesOfAGuestIncludeItsDisksAndBackups(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
@@ -337,7 +334,6 @@ func TestChangesOfAGuestIncludeItsDisksAndBackups(t *testing.T) {
 }
 
 func TestAuditWhyNamesThePolicysFile(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
@@ -358,7 +354,6 @@ func TestAuditWhyNamesThePolicysFile(t *testing.T) {
 }
 
 func TestAuditWhyWarnsBeforeAnUnsoundStory(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()

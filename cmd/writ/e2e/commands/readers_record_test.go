@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
@@ -110,7 +111,6 @@ func TestApproversReadTheLastDecline(t *testing.T) {
 }
 
 func TestApproversAndAuditorsReadAKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		later := sitetest.Destroy105()
@@ -132,7 +132,6 @@ func TestApproversAndAuditorsReadAKeep(t *testing.T) {
 }
 
 func TestKeepThatIsNoObjectionHidesNoDecline(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		decline(w, carol, askDestroy(w, "alice").Nonce, "legal hold")
@@ -146,7 +145,6 @@ func TestKeepThatIsNoObjectionHidesNoDecline(t *testing.T) {
 }
 
 func TestApproversDoNotReadTheKeepOfAnEarlierContainer(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		spec := sitetest.Destroy105()
@@ -169,7 +167,6 @@ func TestApproversDoNotReadTheKeepOfAnEarlierContainer(t *testing.T) {
 }
 
 func TestApproversAreWarnedOfAnUnreadableDecline(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		first := askDestroy(w, "alice").Nonce
@@ -187,7 +184,6 @@ func TestApproversAreWarnedOfAnUnreadableDecline(t *testing.T) {
 }
 
 func TestNoToABackupOutlastsItsGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		backup, err := w.Sim.AddBackup(105, "local")
@@ -208,7 +204,6 @@ func TestNoToABackupOutlastsItsGuest(t *testing.T) {
 }
 
 func TestApproversAndAuditorsReadADeclinedCall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Sim.AddSnapshot(105, "old", "")
@@ -229,7 +224,6 @@ func TestApproversAndAuditorsReadADeclinedCall(t *testing.T) {
 }
 
 func TestStandingOrderOverrulesTheLaterNoOfItsSigner(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"105"}}, signedop.Only{}, 5, op.GuestDestroy)
@@ -240,7 +234,6 @@ func TestStandingOrderOverrulesTheLaterNoOfItsSigner(t *testing.T) {
 }
 
 func TestNewRuleIsOneExceptionForEachStandingOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		loose, err := os.ReadFile(w.Conf.Policy.Path)
@@ -281,7 +274,6 @@ func TestReadersGiveNoAdviceThatCannotHelp(t *testing.T) {
 }
 
 func TestUnknownNamePointsToNamelessDestroys(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Watched()
@@ -305,7 +297,6 @@ func TestUnknownNamePointsToNamelessDestroys(t *testing.T) {
 }
 
 func TestStoryDoesNotGuessWhereAKeptGuestWasStarted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		askDestroy(w, "alice")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -18,13 +20,11 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // inOffice runs a test in an office with some guests.
 func inOffice(t *testing.T, vmids []int, test func(*testing.T, office)) {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()

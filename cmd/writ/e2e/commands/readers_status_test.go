@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -25,7 +27,6 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The files readers_*_test.go check that the HTTP API, the terminal and webhooks report the same status for an order, and that
@@ -54,7 +55,6 @@ func get[T any](w *servicetest.World, path string) (body T) {
 }
 
 func TestReadersAgreeOnAKeptGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		sitetest.Stop(t, w.Service)
@@ -124,7 +124,6 @@ func TestReadersAgreeOnAKeptGuest(t *testing.T) {
 }
 
 func TestWebhookNamesTheOrderOfADeclineAndOfASuccess(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		await := w.Hook(config.Notify{Name: "hook"})
@@ -146,7 +145,6 @@ func TestWebhookNamesTheOrderOfADeclineAndOfASuccess(t *testing.T) {
 }
 
 func TestWebhookAnnouncesARequestThatWasApprovedFirst(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		await := w.Hook(config.Notify{Name: "hook"})
@@ -178,7 +176,6 @@ func TestWebhookAnnouncesARequestThatWasApprovedFirst(t *testing.T) {
 }
 
 func TestStatusOfACallWithoutRequestOrOp(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		book := client.NewBook(journal.Identity{Instance: "other"}, w.Service.Store, clocktest.Clock{}, func() uint64 { return 1 })

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -25,7 +27,6 @@ import (
 
 // All three ops have failed without an effect, so their callers could run them again.
 func TestReaderCannotRepeatAnOpWithItsDocument(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
@@ -83,7 +84,6 @@ func (o office) wantDocumentRefused(in op.Intent, document []byte) {
 }
 
 func TestClientAndTailHaveTheDocument(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		o := newOffice(t)
 		o.Start()
@@ -130,7 +130,6 @@ func (o office) coreViews() coreViews {
 }
 
 func TestExampleRebuildsTheCoreViewsFromTheStream(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	node := slowtest.Program(t, "node")
 	type moment struct {
 		name, stream string

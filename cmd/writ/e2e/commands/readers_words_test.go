@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func outputOf(w *servicetest.World, line string) string {
@@ -19,7 +20,6 @@ func outputOf(w *servicetest.World, line string) string {
 }
 
 func TestReadersUseOneWordForAnEnd(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for word, other := range map[string]string{"declined": "kept", "kept": "declined"} {
 		bubbletest.Run(t, func(t *testing.T) {
 			var w *servicetest.World
@@ -56,7 +56,6 @@ func TestReadersUseOneWordForAnEnd(t *testing.T) {
 }
 
 func TestNoReaderNamesTheDayOfAFrozenGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/checktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // addGuestWith adds a stopped guest with one disk, and changes its configuration.
@@ -54,7 +55,6 @@ func serveRequests(w *servicetest.World) (request func(flags ...string) (approve
 }
 
 func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	must(t, w.Sim.Upgrade("9.2")) // which refuses to show a container with variables
 	setUpByDoctor(w)
@@ -98,7 +98,6 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 }
 
 func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, release := range []string{"9.2", "9.3"} {
 		t.Run(release, func(t *testing.T) { signAsAuditor(t, release) })
 	}
@@ -194,7 +193,6 @@ func signAsAuditor(t *testing.T, release string) {
 }
 
 func TestDoctorMissesTheRightToRollRunningGuestsBack(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	replaceIn(w, "policy.yaml", `guest-stop\]`, "snapshot-rollback]")
 	setUpByDoctor(w)

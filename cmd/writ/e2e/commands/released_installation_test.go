@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // These tests continue the installations that testdata/released/record has recorded. That script says what each guest stands for.
@@ -30,7 +31,6 @@ import (
 // inEachInstallation runs a test with the installation of each release that has one, from a release's number on.
 func inEachInstallation(t *testing.T, from int, test func(t *testing.T, w *servicetest.World, release int)) {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	archives, err := filepath.Glob(filepath.Join("testdata", "released", "*", installationArchive))
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no released installation: %v", err)
@@ -48,12 +48,8 @@ func inEachInstallation(t *testing.T, from int, test func(t *testing.T, w *servi
 	}
 }
 
-const (
-	installationArchive = "installation.tar.gz"
-
-	// From this release on, the recordings have the guests' own streams, and a backup.
-	withGuestStreams = 18
-)
+// From this release on, the recordings have the guests' own streams, and a backup.
+const withGuestStreams = 18
 
 // installed returns the path of a file from the archive.
 func installed(w *servicetest.World, name string) string {

@@ -29,6 +29,8 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
+const installationArchive = "installation.tar.gz"
+
 // TestReleased opens what released versions have written: ledger, views, mark,
 // configuration, policy, tokens, writs, exports. All of it keeps working, and what
 // the service says of an old op stays as it was. testdata/released/make tells what

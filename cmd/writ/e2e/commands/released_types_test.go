@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -8,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/domain/catalog"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // notInArchives lists the released types of events that no archive has, by their reason.
@@ -30,7 +31,6 @@ var notInArchives = map[string][]string{
 // testdata/released/record and run it for the last release, or list the type above.
 func TestReleasedArchivesHaveEveryEventType(t *testing.T) {
 	t.Parallel()
-	slowtest.OnlyInCI(t)
 	archived := archivedTypes(t)
 
 	var excused []string

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -14,12 +16,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An upgrade changes no rights on the host. So destroys must work with exactly those that a release has granted.
 func TestDestroysRunWithReleasedRights(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	lists, err := filepath.Glob(filepath.Join("testdata", "released", "*", "rights*.txt"))
 	if err != nil || len(lists) < 4 {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -13,13 +15,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // withBackedUpGuest runs a test on an installation whose guest 200 has one backup, on a backup server.
 func withBackedUpGuest(t *testing.T, kind pvesim.Kind, config map[string]string, test func(w *servicetest.World, archive string)) {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewStockSite(t, pvesim.Options{}, pvesim.Listen{Plain: true})
 		addAlicesKey(w)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -16,8 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/checktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // runs runs the program as a person would, and returns what it printed on both streams.
@@ -46,7 +46,6 @@ func read(t *testing.T, path string) string {
 }
 
 func TestCommandsAcceptCommonEncodings(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key, locked, writ := filepath.Join(dir, "alice.key"), filepath.Join(dir, "bob.key"), filepath.Join(dir, "x.writ")
@@ -144,7 +143,6 @@ func sshSignature(t *testing.T, keyFile, text string) string {
 }
 
 func TestWrongFilesAreExplained(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key := filepath.Join(dir, "k")
@@ -250,5 +248,3 @@ func TestMissingFileSuggestsTxt(t *testing.T) {
 		}
 	}
 }
-
-var must = checktest.Must

@@ -1,12 +1,10 @@
-// The post-quantum key exchange would double the cost of the thousands of handshakes with simulated hosts.
-//
-//go:debug tlsmlkem=0
+//go:build slow || long
+
 package commands
 
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"log/slog"
 	"net"
@@ -15,9 +13,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
-	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,7 +22,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -36,43 +30,13 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
-
-func TestMain(m *testing.M) {
-	// Scripts mostly wait, so more of them run at once than there are processors.
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
-	// Most of these processes end before they need the memory again.
-	debug.SetGCPercent(400)
-	// In scripts, "writ" is this very program, signals and all.
-	testscript.Main(tests{m}, map[string]func(){"writ": func() {
-		machinetest.HideServices()
-		_ = os.Unsetenv("GOGC") // writ serve limits its memory itself
-		if slices.Contains(os.Args, "serve") || slices.Contains(os.Args, "eventstore") {
-			runtime.SetDefaultGOMAXPROCS() // see startCheaply
-		}
-		build.Main()
-	}})
-}
 
 // startCheaply saves processor time in a script's many short commands: their runtime starts no idle threads, and rarely
 // collects garbage. Services return to the defaults.
 func startCheaply(env *testscript.Env) {
 	env.Setenv("GOGC", "400")
 	env.Setenv("GOMAXPROCS", "1")
-}
-
-type tests struct{ *testing.M }
-
-// Run keeps commands that tests call from limiting the memory of all tests, which would collect garbage all the time.
-func (t tests) Run() int {
-	if err := os.Setenv("GOGC", "400"); err != nil {
-		panic(err)
-	}
-	machinetest.Isolate()
-	return t.M.Run()
 }
 
 // writCommand returns a command that runs writ in its own process.
@@ -101,12 +65,8 @@ func writCommand(t *testing.T, args ...string) *exec.Cmd {
 //	                     FILE may be stdout
 func TestScript(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"doctor", "enrol", "gateway_client", "inspect", "policy_check", "sign_host", "sign_offline"}
-	if slowtest.Wanted() {
-		scripts = []string{"*"}
-	}
 	testscript.Run(t, testscript.Params{
-		Files:               findScripts(t, "script", scripts),
+		Files:               findScripts(t, "script", []string{"*"}),
 		Condition:           scriptCondition,
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,
@@ -131,11 +91,8 @@ func scriptCondition(name string) (bool, error) {
 	return os.Geteuid() == 0, nil
 }
 
-// requireTools fails if a tool is missing. At the quick level, scripts skip instead.
+// requireTools fails if a tool is missing.
 func requireTools(names ...string) error {
-	if !slowtest.Wanted() {
-		return nil
-	}
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err != nil {
 			return err
@@ -281,17 +238,12 @@ func selfSigned(t *testing.T) config.TLS {
 //	                     script
 func TestServiceScript(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"bin_requests_short", "recovery_short", "killed", "life", "standing", "refuses", "tokens", "bad_config", "eventstore"}
-	if slowtest.Wanted() {
-		scripts = []string{"*"}
-	}
-	runServiceScripts(t, scripts...)
+	runServiceScripts(t, "*")
 }
 
 // TestLongScript runs further cases of features that TestServiceScript already covers.
 func TestLongScript(t *testing.T) {
 	t.Parallel()
-	slowtest.OnlyInCI(t)
 	runServiceScripts(t, "long/*")
 }
 

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func freePort(t *testing.T) string {
@@ -122,7 +123,6 @@ func runDialogue(m *servicetest.World, line string, questions ...question) strin
 func reply(begins string, answers ...string) question { return question{begins, answers} }
 
 func TestFirstGuestIsUndoneUnderOrderForClicks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s, said := setUpAlone(t, "--empty-bin", "yes", "--no-guest=false")
 		keep := regexp.MustCompile(`To undo that: writ (keep (\d+))`).FindStringSubmatch(said)
@@ -139,7 +139,6 @@ func TestFirstGuestIsUndoneUnderOrderForClicks(t *testing.T) {
 }
 
 func TestApproveFindsOnlyCallersKey(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t)
 		wantRun(s, "request web-1 --reason retired", 0)
@@ -154,7 +153,6 @@ func TestApproveFindsOnlyCallersKey(t *testing.T) {
 }
 
 func TestScriptsSignNoOrderForClicksWithoutFlag(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t)
 		putKeyAtHome(s)
@@ -172,7 +170,6 @@ func TestScriptsSignNoOrderForClicksWithoutFlag(t *testing.T) {
 }
 
 func TestSetupPrintsSigningCommandsIfKeyIsElsewhere(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t)
 		commands := regexp.MustCompile(`writ (cosign \S+) --key KEY\n +writ (standing add \S+)`).
@@ -185,7 +182,6 @@ func TestSetupPrintsSigningCommandsIfKeyIsElsewhere(t *testing.T) {
 }
 
 func TestSecondSetupRenewsOrderForClicks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	putKeyAtHome(s)
 	clickRemove(s, "100")
@@ -198,7 +194,6 @@ func TestSecondSetupRenewsOrderForClicks(t *testing.T) {
 }
 
 func TestChangingRecycleBinSaysWhatBecomesOfOrderForClicks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	putKeyAtHome(s)
 	wantRun(s, "setup --yes --recycle-bin 7d", 0, "is for 14 days", "writ setup --empty-bin yes")
@@ -215,7 +210,6 @@ func TestChangingRecycleBinSaysWhatBecomesOfOrderForClicks(t *testing.T) {
 }
 
 func TestSetupOffersSSHKeyToOwnerWithOnlyPasskey(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Setenv("WRIT_SERVE_PROXMOX_LISTEN", "127.0.0.1:0")
 	s := newTeam(t)
 	home := t.TempDir()
@@ -234,7 +228,6 @@ func TestSetupOffersSSHKeyToOwnerWithOnlyPasskey(t *testing.T) {
 }
 
 func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Setenv("WRIT_SERVE_PROXMOX_LISTEN", "127.0.0.1:0")
 	s := newTeam(t)
 	home := t.TempDir()
@@ -261,7 +254,6 @@ func TestSecondPersonOffersToVoidOrderForClicks(t *testing.T) {
 }
 
 func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t, "--empty-bin", "yes")
 		clickRemove(s, "100")
@@ -278,7 +270,6 @@ func TestInviteNamesWhatSecondPersonEndsBeforeTheirKeyExists(t *testing.T) {
 }
 
 func TestSubmitShowsPeopleOneID(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--recycle-bin", "none")
 	wantRun(s, "sign --qemu 100 --reason test --requested-by alice --yes --key key --out stop.writ", 0)
 	if screen := runDialogue(s, "submit stop.writ"); !strings.Contains(screen, "  nonce ") || strings.Contains(screen, "  op ") {

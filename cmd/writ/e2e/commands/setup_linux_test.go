@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -18,7 +20,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A question at a terminal begins like this. Each time it is asked it gets the next answer.
@@ -115,7 +116,6 @@ func newTerminal(t *testing.T) (person, program *os.File) {
 
 // Questions first get an invalid answer, then Ctrl-C, and the right answer when setup runs again.
 func TestSetupInteractive(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	host, end := startPvesim(t, "--guests", "1")
 	defer end()
@@ -178,7 +178,6 @@ func TestSetupInteractive(t *testing.T) {
 // It adds all nodes that answer with their own certificate, also to an existing configuration. The
 // guest for the first order is on the node that was named.
 func TestSetupConfiguresEveryNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "0", "--nodes", "pve1,pve2,pve3", "--listen", "127.0.0.1:0,127.0.0.2")
 	defer interrupt()
@@ -234,7 +233,6 @@ func withoutRootsPowers(t *testing.T, args ...string) *exec.Cmd {
 // In a package, root owns the secrets. Without sudo, setup can't read them and must not replace
 // them at the host.
 func TestSetupWithoutSudoKeepsSecrets(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -27,7 +29,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // setupFolder makes a folder with alice's key. at returns the path of a file there.
@@ -61,7 +62,6 @@ func initFor(t *testing.T, at func(name string) string, url string, flags ...str
 }
 
 func TestSetupLeadsToFirstOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
 	at := setupFolder(t)
@@ -171,7 +171,6 @@ func rootOf(t *testing.T, ready simcluster.Ready) *access.Administrator {
 // After a default setup writ sees all backups of a guest, or that there are none. The rights of an older installation lack
 // that, and doctor names what is missing.
 func TestBackupsAreKnownAfterSetup(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -205,7 +204,6 @@ func TestBackupsAreKnownAfterSetup(t *testing.T) {
 
 // It is removed only as long as it is what setup made.
 func TestUndoRemovesTrialGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -232,7 +230,6 @@ func TestUndoRemovesTrialGuest(t *testing.T) {
 
 // If the configuration names the wrong cluster, the secrets still work on the right one.
 func TestUndoAsksBeforeRemovingSecretsThatHostDoesNotKnow(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s, _ := newSetUpSite(t)
 	undo := append(slices.Clone(s.Setup.Args), "--undo")
@@ -253,7 +250,6 @@ func TestUndoAsksBeforeRemovingSecretsThatHostDoesNotKnow(t *testing.T) {
 }
 
 func TestSetupErrorsNameFlags(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
 	at := setupFolder(t)
@@ -317,7 +313,6 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 }
 
 func TestSetupAfterInit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -355,7 +350,6 @@ func TestSetupSendsNothingToUnconfirmedHost(t *testing.T) {
 
 // Without a terminal, administrators with a second factor need a token.
 func TestSetupWithToken(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
@@ -383,7 +377,6 @@ func TestSetupWithToken(t *testing.T) {
 
 // The configuration also works after the cluster has restarted, without variables or edits.
 func TestInitWithSimulatedCluster(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	at := setupFolder(t)
 	do := func(want int, args ...string) string {

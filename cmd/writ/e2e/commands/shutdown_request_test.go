@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -13,11 +15,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestGuestIsOnlyShutDownForAnOpThatCanRun(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	set := func(key, value string) func(*pvesim.Sim) {
 		return func(s *pvesim.Sim) { s.EditGuest(105, map[string]string{key: value}) }
 	}

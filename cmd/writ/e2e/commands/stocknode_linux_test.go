@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -10,7 +12,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // withTOTP returns the address of a front that demands the code 271828 of root@pam, in Proxmox VE's two steps.
@@ -40,7 +41,6 @@ func withTOTP(m *servicetest.World) string {
 }
 
 func TestSetupAsksForCodeOfSecondFactor(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newStockSite(t)
 	setup := setupCommand(s, "--url", withTOTP(s), "--within", "none")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newStockSite returns a host with the guest web-1, before writ setup. Alice's SSH key is in the file "key".
@@ -66,7 +67,6 @@ func requestAsAlice(m *servicetest.World, running *service.Service, what ...stri
 }
 
 func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
 		for _, end := range []string{"/api2/json", "/api2/json/", "/#v1:0:18:4:::::::", "/?console=kvm"} {
@@ -79,7 +79,6 @@ func TestSetupAcceptsAddressAsPeoplePasteIt(t *testing.T) {
 }
 
 func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s, other := newStockSite(t), bubbletest.Serve(t, http.NotFoundHandler())
 		if said, code := runs(t, setupCommand(s, "--url", other.URL)...); code == 0 || !strings.Contains(said, "Nothing was saved") {
@@ -90,7 +89,6 @@ func TestSetupSavesNoAddressThatIsNoNode(t *testing.T) {
 }
 
 func TestSetupCoversStorageThatIsAddedLater(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
 		mustRun(t, setupCommand(s)...)
@@ -110,7 +108,6 @@ func TestSetupCoversStorageThatIsAddedLater(t *testing.T) {
 }
 
 func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
 		mustRun(t, setupCommand(s)...)
@@ -147,7 +144,6 @@ func TestUndoFirstKeepsGuestsInBin(t *testing.T) {
 
 // A purge of the package removes configuration and policy. The ledger and the secrets stay.
 func TestSetupAfterPurgeKeepsLedger(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newStockSite(t)
 		mustRun(t, setupCommand(s)...)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 	"github.com/google/uuid"
 
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
@@ -42,7 +43,6 @@ func replay(t *testing.T, url string, events []exportedEvent) (lines []string) {
 
 // The examples deliver exactly the events that mention a request's nonce anywhere.
 func TestWithSubscribersFollowRequest(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	events := demoLedger(t)
 	kept, destroyed := nonceOfRequestWith(t, events, "GuestKept"), nonceOfRequestWith(t, events, "Destroyed")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -12,14 +14,12 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdbserver/esdbservertest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/eventserver"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
 
 func TestWithSubscribersMissNothingInAnotherLedger(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	for _, example := range examples {
 		t.Run(example.name, func(t *testing.T) {

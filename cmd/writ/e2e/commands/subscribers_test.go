@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 	"github.com/google/uuid"
 
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -84,7 +85,6 @@ func buildWithKurrentDB(t *testing.T, source string) (program string) {
 
 // Both official clients for Go get the same answers.
 func TestWithOfficialClients(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	old := filepath.Join(t.TempDir(), "client")
 	if out, err := exec.Command("go", "build", "-o", old, "./testdata/client").CombinedOutput(); err != nil {
@@ -251,7 +251,6 @@ func destroyOutside(t *testing.T, url, user string) string {
 // The examples of docs/subscribers.md deliver the filtered events, and resume after a restart of
 // the example or the server.
 func TestWithSubscribersResume(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	for _, example := range examples {
 		t.Run(example.name, func(t *testing.T) {
@@ -292,7 +291,6 @@ func TestWithSubscribersResume(t *testing.T) {
 
 // Interrupted events are delivered again, and a damaged checkpoint is an error.
 func TestWithSubscribersCheckpoint(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	for _, example := range examples {
 		t.Run(example.name, func(t *testing.T) {
@@ -316,7 +314,6 @@ func TestWithSubscribersCheckpoint(t *testing.T) {
 
 // Rejected credentials end them without retrying.
 func TestWithSubscribersSignIn(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	pki := makeSecrets(t)
 	for _, example := range examples {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands_test
 
 import (
@@ -12,11 +14,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/powerchange"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestKeepNamesEachStandingOrderThatItSuspends(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		addShop(w, 200)
@@ -38,7 +38,6 @@ func TestKeepNamesEachStandingOrderThatItSuspends(t *testing.T) {
 }
 
 func TestDeclineSaysThatItSuspendsStandingOrdersForTheCall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addShop(w, 200)
@@ -53,7 +52,6 @@ func TestDeclineSaysThatItSuspendsStandingOrdersForTheCall(t *testing.T) {
 }
 
 func TestSigningWarnsOfAPoolThatOnlyHoldsPools(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		for _, pool := range []string{"w27", "w27/s01", "w2", "staff", "staff/old"} {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -30,7 +32,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A tokensConfig is one that has a place for tokens and nothing in it.
@@ -139,7 +140,6 @@ func issue(t *testing.T, subject pkix.Name) (caFile, certFile, keyFile string) {
 
 // This test uses the complete service over TLS, with metrics and events over HTTP/2.
 func TestClientCertificates(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	c := newServiceConfig(t)
 	c.TLS = selfSigned(t)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -9,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func setTokenPolicy(t *testing.T, root *access.Administrator, policy string) {
@@ -18,7 +19,6 @@ func setTokenPolicy(t *testing.T, root *access.Administrator, policy string) {
 }
 
 func TestSetupCompliesWithTokenPolicy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, policy := range []string{"require-privilege-separation=1", "require-expiry=1", "max-lifetime=1800,default-to-max-lifetime=1"} {
 		t.Run(policy, func(t *testing.T) {
@@ -49,7 +49,6 @@ func TestSetupCompliesWithTokenPolicy(t *testing.T) {
 }
 
 func TestSetupRenewsExpiredToken(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for policy, keepsSecret := range map[string]bool{
 		"max-lifetime=7776000": true, "max-lifetime=7776000,disallow-expiry-extension=1": false,

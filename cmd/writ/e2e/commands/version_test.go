@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -5,13 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Packagers pass these flags, and the linker silently ignores a variable that doesn't exist.
 func TestBuiltProgramShowsVersionFileAndLinkersCommit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "writ")
 	link := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", program,

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package commands
 
 import (
@@ -6,11 +8,9 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t, "--empty-bin", "yes")
 		wantRun(s, "setup --yes --recycle-bin 20d", 0, "standing orders will end")
@@ -20,7 +20,6 @@ func TestPolicyChangeNamesTheStandingOrderThatItRevives(t *testing.T) {
 }
 
 func TestSignersOfAnUnfreezeSeeItsGuests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		s := newLonelySite(t, "--empty-bin", "yes")
 		clickRemove(s, "100")
@@ -32,7 +31,6 @@ func TestSignersOfAnUnfreezeSeeItsGuests(t *testing.T) {
 }
 
 func TestPolicyChangeNamesTheGuestsThatItReleases(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		m := newTeam(t)
 		key := addPerson(m, "ben")
@@ -46,7 +44,6 @@ func TestPolicyChangeNamesTheGuestsThatItReleases(t *testing.T) {
 }
 
 func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newLonelySite(t)
 	putKeyAtHome(s)
 	const add = "gateway client add autosnap --credential root@pam"
@@ -62,7 +59,6 @@ func TestClientAddOffersAnOrderForOwnSnapshots(t *testing.T) {
 }
 
 func TestClientRemoveAsksBeforeItRevivesAnOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newLonelySite(t, "--empty-bin", "yes")
 	const add, remove = "gateway client add clicks --credential root@pam", "gateway client remove clicks"
 	wantRun(s, add, 0)

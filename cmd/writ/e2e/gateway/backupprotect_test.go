@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // failProtection lets guest 105 reach its day, and the protection of its backup meet a fault.
@@ -39,7 +40,6 @@ func failProtection(t *testing.T, f cluster.Fault) *servicetest.World {
 }
 
 func TestKeeperTriesAgainAfterBackupServerRefusesProtection(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, reason := range []string{"400 Bad Request", "proxmox-backup-client failed: Error: datastore 'a' is in read-only maintenance mode"} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := failProtection(t, cluster.Fault{Kind: cluster.FaultAnswer, Status: 500, Reason: reason})
@@ -54,7 +54,6 @@ func TestKeeperTriesAgainAfterBackupServerRefusesProtection(t *testing.T) {
 }
 
 func TestUnsettledProtectionOfBackupBlocksNoKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, meanwhile := range map[string]func(*servicetest.World){
 		"at once":         func(*servicetest.World) {},
 		"later":           func(*servicetest.World) { clocktest.Pass(10 * time.Minute) },

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,11 +12,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestBulkShutdownGivesEachGuestItsOwnTime(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, path := range []string{"/nodes/pve1/stopall", "/cluster/bulk-action/guest/shutdown"} {
 			w := servicetest.NewWorld(t)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // callWithReason sends a tool's call with Writ-Reason, and returns the answer and its Writ-Order.
@@ -44,7 +45,6 @@ func reasonOfOrder(w *servicetest.World, order string) string {
 }
 
 func TestCallerReasonReachesTheRecord(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const invoice = `. The caller says: “INV-17 is 'unpaid' <b>”`
 	for name, c := range map[string]struct {
 		world func(t *testing.T) *servicetest.World
@@ -90,7 +90,6 @@ func TestCallerReasonReachesTheRecord(t *testing.T) {
 }
 
 func TestFirstCallerReasonSurvivesRepeatsAndRestart(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const path = "/nodes/pve1/qemu/400/snapshot/old"
 		w := newDelayWorld(t)
@@ -118,7 +117,6 @@ func TestFirstCallerReasonSurvivesRepeatsAndRestart(t *testing.T) {
 }
 
 func TestEachAnswerToHostCallNamesItsOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const path = "/nodes/pve1/qemu/911/config?protection=0"
 		w := newCallSite(t)
@@ -141,7 +139,6 @@ func TestEachAnswerToHostCallNamesItsOrder(t *testing.T) {
 }
 
 func TestStopOfForcedRemovalHasItsCallerReason(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		runContainer(w)
@@ -161,7 +158,6 @@ func TestStopOfForcedRemovalHasItsCallerReason(t *testing.T) {
 }
 
 func TestOnlyNewOrdersRefuseBadCallerReason(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		letStopsPass(w, "911")
@@ -201,7 +197,6 @@ func TestOnlyNewOrdersRefuseBadCallerReason(t *testing.T) {
 }
 
 func TestStopOfKeptGuestNamesTheKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewUndoWorld(t)
 		letStopsPass(w, "105")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/change"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var anyVirtIO = regexp.MustCompile(`virtio=[^,]*`)
@@ -171,7 +172,6 @@ func TestChangesAreKeptAsLongAsConfigured(t *testing.T) {
 
 // The host gets each write that passes, and most fail there: it is the record that matters.
 func TestEveryWriteThatPassesIsRecorded(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		text, err := os.ReadFile("../../../../adapters/gateway/call/testdata/writes.txt")

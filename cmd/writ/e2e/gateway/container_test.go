@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -62,7 +63,6 @@ func TestForceStopsContainerUnderStandingOrder(t *testing.T) {
 }
 
 func TestForceWaitsForApprovalOfStop(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, approved := range []bool{true, false} {
 			w := servicetest.NewRecyclingWorld(t)
@@ -90,7 +90,6 @@ func TestForceWaitsForApprovalOfStop(t *testing.T) {
 }
 
 func TestRefusedForceLeavesContainerRunning(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for want, prepare := range map[string]func(*servicetest.World){
 		"is protected":  func(w *servicetest.World) { w.Sim.EditGuest(300, map[string]string{"protection": "1"}) },
 		"is replicated": func(w *servicetest.World) { w.Sim.AddReplication(300, "pve2") },
@@ -118,7 +117,6 @@ func TestRefusedForceLeavesContainerRunning(t *testing.T) {
 }
 
 func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct{ own, undo bool }{"own": {own: true}, "read": {}, "with undo": {undo: true}} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -150,7 +148,6 @@ func TestRequestSaysThatContainerLacksNetworkCard(t *testing.T) {
 }
 
 func TestStandingOrderCoversContainerWithOnlyAUID(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const container = "/nodes/pve1/lxc/300"
 	create := func(w *servicetest.World, at string) {
 		awaitTask(w, at, w.Call(at, "POST", "/nodes/pve1/lxc", "hostname=ci&ostemplate=local:vztmpl/a.tar.gz&rootfs=local-lvm:1&vmid=300").Text())

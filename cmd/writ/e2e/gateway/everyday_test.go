@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -9,13 +11,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // These tests play what Terraform and Ansible send for everyday changes.
 
 func TestPeopleSignOnlyWhatRepeatingCallChanges(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const config, form = "/nodes/pve1/qemu/105/config", "protection=0&cores=2&delete=ciuser,shares"
 		w := newCallSite(t)
@@ -41,7 +41,6 @@ func TestPeopleSignOnlyWhatRepeatingCallChanges(t *testing.T) {
 }
 
 func TestRepeatedSecretSettingOfStorageIsNotSigned(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const tighter = "prune-backups=keep-last%3D1"
 		w := newCallSite(t)
@@ -57,7 +56,6 @@ func TestRepeatedSecretSettingOfStorageIsNotSigned(t *testing.T) {
 }
 
 func TestDeletingUnusedDiskWithRepeatsAsksPeople(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const config = "/nodes/pve1/lxc/200/config"
 		w := servicetest.NewWorld(t)
@@ -77,7 +75,6 @@ func TestDeletingUnusedDiskWithRepeatsAsksPeople(t *testing.T) {
 }
 
 func TestRuleForFilesLetsTheirDeletionPass(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const rule = "\nwithout_approval: [{classes: [host-call], on: {topics: [files]}}]\n"
 		content := func(volume string) string {
@@ -121,7 +118,6 @@ func TestRuleForFilesLetsTheirDeletionPass(t *testing.T) {
 }
 
 func TestNewStorageWithContentDirsCanBeApproved(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const form = "storage=twin&type=dir&path=/var/lib/vz&content=iso&content-dirs=iso%3Dimages/100"
 		w := newCallSite(t)
@@ -141,7 +137,6 @@ func TestNewStorageWithContentDirsCanBeApproved(t *testing.T) {
 }
 
 func TestCreatingExistingCephPoolRunsAsApprovedEdit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const pools, form = "/nodes/pve1/ceph/pool", "name=rbd&size=2&add_storages=1"
 		w := newCallSite(t)
@@ -168,7 +163,6 @@ func TestCreatingExistingCephPoolRunsAsApprovedEdit(t *testing.T) {
 }
 
 func TestWaitingJoinSaysThatNoJobCoversGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
 		w.Sim.AddPool("shop", "")
@@ -188,7 +182,6 @@ func TestWaitingJoinSaysThatNoJobCoversGuest(t *testing.T) {
 }
 
 func TestRefusalsNameCommandThatFinishesRemoval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guests = "/nodes/pve1/qemu"
 		w := servicetest.NewRecyclingWorld(t)
@@ -209,7 +202,6 @@ func TestRefusalsNameCommandThatFinishesRemoval(t *testing.T) {
 }
 
 func TestToolSeesAllVolumesButDisksOfItsRemovedGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const list, disk, stays = "/nodes/pve1/storage/local-lvm/content", "vm-105-disk-0", "vm-105-pvc-detached"
 		w := servicetest.NewRecyclingWorld(t)

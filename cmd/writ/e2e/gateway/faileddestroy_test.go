@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -40,7 +41,6 @@ func requestOnContainer(w *servicetest.World, class op.Class, p op.Params) reque
 }
 
 func TestRollbackAfterFailedDestroyKeepsTheDisk(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addBusyContainer(w)
@@ -71,7 +71,6 @@ func TestRollbackAfterFailedDestroyKeepsTheDisk(t *testing.T) {
 }
 
 func TestFailedDestroyFromBinEndsStrandedAndProtected(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		addPastTask(w)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const config105 = "/nodes/pve1/qemu/105/config"
@@ -35,7 +36,6 @@ func addPool(w *servicetest.World, name string) {
 }
 
 func TestChangeAtTheHostStrandsAGuestWithinTwoMinutes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, call := range map[string][2]string{
 		"name":       {config105, "name=other"},
 		"memory":     {config105, "memory=7168"},
@@ -80,7 +80,6 @@ func TestChangesAtTheGatewayAreCheckedAtOnce(t *testing.T) {
 }
 
 func TestBackupsAndOutagesOfANodeCauseNoChecks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Behind.Store(int64(time.Minute))

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -6,7 +8,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestBulkShutdownIncludesGuestsOfDisarmedHA(t *testing.T) {
@@ -29,7 +30,6 @@ func TestBulkShutdownIncludesGuestsOfDisarmedHA(t *testing.T) {
 }
 
 func TestRemovalNeedsPurgeWhileHAIsDisarmed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.SetHA(105, "stopped")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -8,11 +10,9 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestRetentionSparesTheRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		backUp(w, 911)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -25,7 +27,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -106,7 +107,6 @@ func hasStorage(w *servicetest.World, id string) bool {
 const config911 = "/nodes/pve1/qemu/911/config"
 
 func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
@@ -165,7 +165,6 @@ func TestApprovedCallRunsOnceWhenRepeated(t *testing.T) {
 }
 
 func TestOnlyItsCallerRunsAnApprovedCall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.EditGuest(911, map[string]string{"protection": "1"})
@@ -239,7 +238,6 @@ func TestApprovalIsForTheSignedOldValues(t *testing.T) {
 }
 
 func TestPeopleSettleALostReplyToACall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Start()
@@ -307,7 +305,6 @@ func TestTokenOfAnotherLedgerStopsACall(t *testing.T) {
 }
 
 func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Conf.Self.Guests = append(w.Conf.Self.Guests, config.GuestRef{Type: op.QEMU, VMID: 105})
@@ -352,7 +349,6 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 }
 
 func TestPruningBecomesBackupDeletes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		old, older, newest, others := backUp(w, 911), backUp(w, 911), backUp(w, 911), backUp(w, 100)
@@ -388,7 +384,6 @@ func TestPruningBecomesBackupDeletes(t *testing.T) {
 }
 
 func TestNoCallLiftsAFence(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		policy, err := os.ReadFile(w.Conf.Policy.Path)
@@ -433,7 +428,6 @@ func TestNoCallLiftsAFence(t *testing.T) {
 }
 
 func TestTighterRetentionWaitsForApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.AddStorage(pvesim.Storage{
@@ -479,7 +473,6 @@ func TestTighterRetentionWaitsForApproval(t *testing.T) {
 }
 
 func TestApprovedMigrationRestartsOnlyTheSignedContainers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		aMinuteAgo(w, func() {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func upgradeHost(w *servicetest.World) {
@@ -37,7 +38,6 @@ func destroyAndRestore(w *servicetest.World, vmid int, archive string) {
 }
 
 func TestToolDoesNotOwnContainerThatOthersRecreated(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		upgradeHost(w)
@@ -67,7 +67,6 @@ func TestToolThatReadContainerIsRefusedItsSuccessor(t *testing.T) {
 }
 
 func TestApprovalToHandOverVolumeIsNotForRecreatedContainer(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		upgradeHost(w)
@@ -108,7 +107,6 @@ func TestStandingOrderCoversOwnGuestsAcrossHostUpgrade(t *testing.T) {
 }
 
 func TestPeopleDecideAboutRestoredSuccessorOfOwnGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		upgradeHost(w)
@@ -122,7 +120,6 @@ func TestPeopleDecideAboutRestoredSuccessorOfOwnGuest(t *testing.T) {
 }
 
 func TestKeptGuestStaysKeptAfterRestore(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, backupHasUID := range map[string]bool{"with its uid": true, "with a new uid": false} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -144,7 +141,6 @@ func TestKeptGuestStaysKeptAfterRestore(t *testing.T) {
 }
 
 func TestNextIDSkipsLongRunsThatHostHasUsed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		upgradeHost(w)
@@ -167,7 +163,6 @@ func TestNextIDSkipsLongRunsThatHostHasUsed(t *testing.T) {
 }
 
 func TestNoOneIsAskedToFreeNumberThatHostWontReuse(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		upgradeHost(w)

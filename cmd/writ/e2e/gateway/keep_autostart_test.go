@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // keepSays keeps machine 105, and returns what people read, and its configuration afterwards.
@@ -22,7 +23,6 @@ func keepSays(w *servicetest.World) (says, config string) {
 }
 
 func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const mac = "BC:24:11:00:00:05"
 	for name, c := range map[string]struct{ notes, successor string }{
 		"same address":    {"", mac},
@@ -49,7 +49,6 @@ func TestKeepLeavesAutostartOffIfSuccessorHasSameMAC(t *testing.T) {
 }
 
 func TestKeepPrintsRepairForDeletedCloudInitFile(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		const file = "local:snippets/web-3.yaml"

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,11 +14,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestKeepStrandsTheOwnerOfItsDiskAtOnce(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const owned, unlisted = "local-lvm:vm-911-disk-0", "local-lvm:vm-911-disk-7"
 	for name, c := range map[string]struct {
 		disk string

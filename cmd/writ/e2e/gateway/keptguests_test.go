@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func allowAll(w *servicetest.World) {
@@ -47,7 +48,6 @@ func wantAsked(w *servicetest.World, a sitetest.Answer) request.Request {
 }
 
 func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)
@@ -72,7 +72,6 @@ func TestNewStandingOrderSparesKeptGuest(t *testing.T) {
 }
 
 func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		allowAll(w)
@@ -93,7 +92,6 @@ func TestDestroyOfKeptGuestChangesNothingBeforeApproval(t *testing.T) {
 }
 
 func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const image = "local:iso/user-data-300.iso"
 		w := servicetest.NewRecyclingWorld(t)
@@ -121,7 +119,6 @@ func TestToolNeedsApprovalForPartsOfKeptGuest(t *testing.T) {
 
 // A retry submits an approved op again if it has failed without an effect, but not after a keep.
 func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const snapshot = "/nodes/pve1/qemu/105/snapshot/before"
 		w := servicetest.NewRecyclingWorld(t)
@@ -143,7 +140,6 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 }
 
 func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		addPastTask(w)
@@ -160,7 +156,6 @@ func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
 
 // The daily look at the guest hasn't noticed that yet.
 func TestStandingOrderSparesGuestThatPeopleHaveUnprotected(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		allowAll(w)

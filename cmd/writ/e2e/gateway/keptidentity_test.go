@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -8,11 +10,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestKeepSurvivesNewIdentity(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const (
 		container, machine = "/nodes/pve1/lxc/300", "/nodes/pve1/qemu/300"
 		card, uuid         = "name=eth0,bridge=vmbr0,hwaddr=BC:24:11:00:00:7A", "0B9E8D7C-6B5A-4F3E-8D2C-1B0A9F8E7D6C"

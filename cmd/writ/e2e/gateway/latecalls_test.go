@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func setSecondNode(w *servicetest.World, up bool) {
@@ -27,7 +28,6 @@ func setSecondNode(w *servicetest.World, up bool) {
 }
 
 func TestLateCallSparesNewerSnapshotWithItsName(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, hold := range map[string]func(w *servicetest.World, held bool){
 		"storage is off": setOffline,
 		"node is off":    func(w *servicetest.World, held bool) { setSecondNode(w, !held) },
@@ -48,7 +48,6 @@ func TestLateCallSparesNewerSnapshotWithItsName(t *testing.T) {
 }
 
 func TestLateCallSparesNewerDisk(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"400"}}, signedop.Only{}, 5, op.GuestDestroy)
@@ -64,7 +63,6 @@ func TestLateCallSparesNewerDisk(t *testing.T) {
 }
 
 func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		alice, owner := pageOf(w, "alice"), pageWith(w, "owner", "PVEVMAdmin", "/vms/911")
@@ -90,7 +88,6 @@ func TestDelayNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 }
 
 func TestBulkTaskSaysWhatItWaitsFor(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		aMinuteAgo(w, func() { w.Sim.PowerGuest(911, true) })
@@ -105,7 +102,6 @@ func TestBulkTaskSaysWhatItWaitsFor(t *testing.T) {
 }
 
 func TestBulkShutdownNamesGuestThatItCannotRead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Sim.PowerGuest(105, true)
@@ -119,7 +115,6 @@ func TestBulkShutdownNamesGuestThatItCannotRead(t *testing.T) {
 }
 
 func TestPartialPruneIsNoRefusal(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
 		w.Conf.Limits.OpenRequestsPerCaller = 1
@@ -140,7 +135,6 @@ func TestPartialPruneIsNoRefusal(t *testing.T) {
 }
 
 func TestForceIsNotRefusedBecauseOfItsOwnStop(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Conf.Limits.OpenRequestsPerCaller = 1
@@ -153,7 +147,6 @@ func TestForceIsNotRefusedBecauseOfItsOwnStop(t *testing.T) {
 }
 
 func TestKeepByStartNamesStoppedRotations(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, atGateway := range []bool{true, false} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := servicetest.NewRecyclingWorld(t)
@@ -180,7 +173,6 @@ func TestKeepByStartNamesStoppedRotations(t *testing.T) {
 }
 
 func TestStandingOrderNamesOtherGuestsOnlyToAuditors(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"400"}}, signedop.Only{}, 5, op.GuestDestroy)
@@ -194,7 +186,6 @@ func TestStandingOrderNamesOtherGuestsOnlyToAuditors(t *testing.T) {
 }
 
 func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for replaced, ops := range map[bool]int{false: 1, true: 0} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := servicetest.NewRecyclingWorld(t)
@@ -229,7 +220,6 @@ func TestLateCallSparesNewerVolumeWithItsName(t *testing.T) {
 
 // Its tool has read that nothing is destroyed without approval, and can't see the guest any more.
 func TestGuestRecycledWhileNodeIsOffWaitsForPeople(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2", "pve3")
 		w.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "rbd", Shared: true, Content: []string{"images"}})

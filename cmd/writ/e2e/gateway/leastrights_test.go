@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // pageWithOnly returns the page of a user who has only some privileges, everywhere.
@@ -23,7 +24,6 @@ func pageWithOnly(w *servicetest.World, person string, privileges ...string) pag
 }
 
 func TestCephPoolNeedsNoRightToRead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const pools = "/nodes/pve1/ceph/pool"
 		w := newCallSite(t)
@@ -55,7 +55,6 @@ func TestCephPoolNeedsNoRightToRead(t *testing.T) {
 }
 
 func TestApprovedCallsNeedNoRightToRead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
 		addJob(w, "nightly", "vmid=911&"+keepThree)
@@ -76,7 +75,6 @@ func TestApprovedCallsNeedNoRightToRead(t *testing.T) {
 }
 
 func TestHiddenOptionsNeedNoApprovalToStayAsTheyAre(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Start()
@@ -92,7 +90,6 @@ func TestHiddenOptionsNeedNoApprovalToStayAsTheyAre(t *testing.T) {
 }
 
 func TestMaintenanceNeedsNoRightToReadHA(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const maintenance = "/nodes/pve1/maintenance"
 		w := newCallSite(t, "pve1", "pve2")
@@ -106,7 +103,6 @@ func TestMaintenanceNeedsNoRightToReadHA(t *testing.T) {
 }
 
 func TestFirewallNeedsNoRightToRead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const options = "/cluster/firewall/options"
 		defer func(link string) { localenv.NodeFolder = link }(localenv.NodeFolder)
@@ -124,7 +120,6 @@ func TestFirewallNeedsNoRightToRead(t *testing.T) {
 }
 
 func TestPruneOfStorageOnlyNeedsRightToAllocate(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const prune = "/nodes/pve1/storage/local/prunebackups?prune-backups=keep-last%3D1"
 		w := servicetest.NewWorld(t)

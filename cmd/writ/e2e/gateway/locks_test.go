@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func setLock(w *servicetest.World, lock string) {
@@ -40,7 +41,6 @@ func statusAfter(w *servicetest.World, d time.Duration, n op.Nonce) request.Stat
 }
 
 func TestOnlyDeletionsWaitOutALock(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, c := range []struct {
 		class op.Class
 		lock  string
@@ -95,7 +95,6 @@ func TestOnlyDeletionsWaitOutALock(t *testing.T) {
 }
 
 func TestLockAfterTheClaimUsesUpNoApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		slowDown(w, "nas")
@@ -111,7 +110,6 @@ func TestLockAfterTheClaimUsesUpNoApproval(t *testing.T) {
 }
 
 func TestHeldGuestGoesWithinAMinuteOfItsCause(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, hold := range map[string]func(w *servicetest.World, held bool){
 		"short outage of its storage": setOffline,
 		"backup":                      func(w *servicetest.World, held bool) { setLock(w, map[bool]string{true: "backup"}[held]) },
@@ -142,7 +140,6 @@ func newNASBin(t *testing.T) *servicetest.World {
 }
 
 func TestOwnerOfADiskWaitsForItsUserInTheBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newNASBin(t)
 		owner, _ := w.Sim.Guest(400)
@@ -161,7 +158,6 @@ func TestOwnerOfADiskWaitsForItsUserInTheBin(t *testing.T) {
 }
 
 func TestKeptUserOfADiskStrandsItsOwner(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, wait := range map[string]time.Duration{"before the owner's day": 0, "while the owner is held": 5 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A threeNodes is a world whose nodes have their own addresses. Guest 105 is on pve1, the usual node, and 202 is on pve2.
@@ -101,7 +102,6 @@ var (
 )
 
 func TestDestroyRunsWhileUsualNodeIsLost(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		loss        pvesim.NodeControl
 		beforeStart bool
@@ -162,7 +162,6 @@ func TestDestroyRunsWhileUsualNodeIsLost(t *testing.T) {
 }
 
 func TestCommandsWorkWhileUsualNodeIsOff(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.changeNode("pve1", nodeOff)
@@ -184,7 +183,6 @@ func TestCommandsWorkWhileUsualNodeIsOff(t *testing.T) {
 }
 
 func TestApprovedClusterWideChangeWaitsForUsualNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Sim.AddStorage(pvesim.Storage{ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"iso"}})
@@ -213,7 +211,6 @@ func TestApprovedClusterWideChangeWaitsForUsualNode(t *testing.T) {
 }
 
 func TestChangeIsNotSentAgainAfterSwitch(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()
@@ -231,7 +228,6 @@ func TestChangeIsNotSentAgainAfterSwitch(t *testing.T) {
 }
 
 func TestChangeOfLocalhostDoesNotReachFallback(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()
@@ -249,7 +245,6 @@ func TestChangeOfLocalhostDoesNotReachFallback(t *testing.T) {
 }
 
 func TestDestroyWaitsForUnreachableNodeThatIsOnline(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()
@@ -269,7 +264,6 @@ func TestDestroyWaitsForUnreachableNodeThatIsOnline(t *testing.T) {
 }
 
 func TestDissolvedClusterNamesTheFix(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()

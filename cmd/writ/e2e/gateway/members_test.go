@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var nodeDeleted = pvesim.NodeControl{Up: new(false), Member: new(false)}
@@ -46,7 +47,6 @@ func (w threeNodes) restartAndExpectNoNodeEntry() {
 }
 
 func TestAdviceReplacesRemovedUsualNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()
@@ -72,7 +72,6 @@ func TestAdviceReplacesRemovedUsualNode(t *testing.T) {
 }
 
 func TestStatusNamesMemberThatCannotStandIn(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		all := w.Conf.Host.Proxmox.Nodes
@@ -90,7 +89,6 @@ func TestStatusNamesMemberThatCannotStandIn(t *testing.T) {
 }
 
 func TestOpOnRemovedNodeGoesToPeople(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()
@@ -123,7 +121,6 @@ func TestOpOnRemovedNodeGoesToPeople(t *testing.T) {
 }
 
 func TestRecycledGuestOnLostNodeNamesStepThatFreesStorages(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := threeNodes{newCallSite(t, "pve1", "pve2", "pve3")}
 		w.Sim.AddStorage(pvesim.Storage{ID: "spare", Type: "dir", Path: "/mnt/spare", Content: []string{"iso"}})
@@ -143,7 +140,6 @@ func TestRecycledGuestOnLostNodeNamesStepThatFreesStorages(t *testing.T) {
 }
 
 func TestGivingUpGuestOfSilentNodeFreesStoragesAtOnce(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := threeNodes{newCallSite(t, "pve1", "pve2", "pve3")}
 		server := bubbletest.ServeCluster(t, w.Sim, pvesim.Listen{Addr: "127.0.0.1:0", Plain: true, EachNode: true})
@@ -164,7 +160,6 @@ func TestGivingUpGuestOfSilentNodeFreesStoragesAtOnce(t *testing.T) {
 }
 
 func TestAdviceWarnsOfCallThatWaitsOnSeparatedNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		w.Start()
@@ -183,7 +178,6 @@ func TestAdviceWarnsOfCallThatWaitsOnSeparatedNode(t *testing.T) {
 }
 
 func TestDoctorDoesNotWaitForSilentNodes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		silent   []string
 		unlisted string
@@ -222,7 +216,6 @@ func TestDoctorDoesNotWaitForSilentNodes(t *testing.T) {
 }
 
 func TestDoctorWarnsOfBalancer(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newThreeNodes(t)
 		const warning = "answered by changing nodes (pve1, pve2)"

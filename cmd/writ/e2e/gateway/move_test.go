@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -50,7 +52,6 @@ func followMove(w *servicetest.World, dir string, commands []string) {
 }
 
 func TestMoveToAnotherMachineKeepsApprovals(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	slowtest.Program(t, "tar")
 	onOld, onNew := moveCommands(t)
 

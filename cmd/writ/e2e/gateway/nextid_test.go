@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -5,11 +7,9 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestApprovedCallTurnsOffNextIDSwitch(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		if err := w.Sim.Upgrade("9.3"); err != nil {

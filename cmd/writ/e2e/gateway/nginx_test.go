@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -50,7 +52,6 @@ func startNginx(w *servicetest.World) (page, gateway string, trusting *http.Clie
 }
 
 func TestNginxExamplePassesRefusalsUploadsAndEvents(t *testing.T) {
-	writtest.OtherPrograms(t)
 	w := servicetest.NewWorld(t)
 	page, gateway, trusting := startNginx(w)
 	status := func(method, path, kind string, body io.Reader) string {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const forcedDelete = "/nodes/pve1/qemu/911/snapshot/monday?force=1"
@@ -47,7 +48,6 @@ func TestStandingOrderDeletesSnapshotWithoutForce(t *testing.T) {
 }
 
 func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newSnapshotRotation(t)
 		w.Sim.DropVolumeSnapshot("pve1", "local-lvm:vm-911-disk-0", "monday")
@@ -65,7 +65,6 @@ func TestPeopleCanApproveForceForAnIncompleteSnapshot(t *testing.T) {
 }
 
 func TestRestoreOverridesAreSignedAndSent(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t) // its attempts have tokens of their own
 		mustAddGuest(w, pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "ct", Disks: []string{"local-lvm:1"}, MACs: []string{""}})

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const destroy911 = "/nodes/pve1/qemu/911"
@@ -40,7 +41,6 @@ func repeatForNewRequest(w *servicetest.World, path, first string) (upid string)
 }
 
 func TestRepeatedCallAsksAgainIfTargetHasChanged(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const file = "local:snippets/user.yaml"
 	writeFile := func(w *servicetest.World) {
 		w.Sim.DropVolume("pve1", file)
@@ -85,7 +85,6 @@ func TestRepeatedCallAsksAgainIfTargetHasChanged(t *testing.T) {
 
 // The request for a container without a marker expects its digest, which any setting changes.
 func TestPassingStateDoesNotEndRequest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const destroy = "/nodes/pve1/lxc/300"
 		w := servicetest.NewWorld(t)
@@ -113,7 +112,6 @@ func TestPassingStateDoesNotEndRequest(t *testing.T) {
 }
 
 func TestEndOfOutdatedRequestLiftsNoDecline(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, declined := range []bool{false, true} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := servicetest.NewWorld(t)
@@ -141,7 +139,6 @@ func TestEndOfOutdatedRequestLiftsNoDecline(t *testing.T) {
 
 // A kept guest only enters the recycle bin after an approval, so until then it can change.
 func TestEndOfOutdatedRemovalIsNoKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(911)
@@ -159,7 +156,6 @@ func TestEndOfOutdatedRemovalIsNoKeep(t *testing.T) {
 }
 
 func TestRepeatsForUnchangedGuestDoNotReadCluster(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Call(w.Gateway, "DELETE", destroy911)

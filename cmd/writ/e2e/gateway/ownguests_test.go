@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // cloneGuest lets the tool clone a guest.
@@ -63,7 +64,6 @@ func withdrawAll(w *servicetest.World) {
 }
 
 func TestClientRemovesOnlyItsOwnProtection(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		vmid := 300
@@ -143,7 +143,6 @@ func TestLateDeleteKeepsImageOfNextGuest(t *testing.T) {
 
 // A client may delete copies and empty disks of its own guests. Other disks need an approval.
 func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addPastTask(w)
@@ -355,7 +354,6 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 
 // A fence relies on existing protection, so clients can't remove it while an op has the guest.
 func TestClientKeepsProtectionDuringOp(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		w.Patience = 0 // the call waits for the op

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -79,7 +80,6 @@ func (r rotation) wantAsked(name string) {
 
 // The calls are those of cv4pve-autosnap's command snap, with --keep 2.
 func TestToolRotatesOnlyItsOwnSnapshots(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for kind, rounds := range map[pvesim.Kind]int{pvesim.QEMU: 30, pvesim.LXC: 3} {
 		t.Run(fmt.Sprint(kind), func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -105,7 +105,6 @@ func TestToolRotatesOnlyItsOwnSnapshots(t *testing.T) {
 }
 
 func TestSnapshotThatWasMadeAgainIsNotTheTools(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	// during runs a step at the start of a second of the host's clock.
 	during := func(r rotation, second int64, step func()) {
 		r.Behind.Store(int64(time.Since(time.Unix(second, 0))))

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -18,14 +20,12 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // TestApprovedCallDoesWhatTheHostDoes plays each call that becomes an op on two equal clusters: directly, and through the gateway
 // with every approval given and the wait over. The gateway must never take more than the host. Where the results differ in
 // any other way, a row of refusals must give the reason.
 func TestApprovedCallDoesWhatTheHostDoes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	schema := readSchema(t)
 	var total tally
 	var all sync.WaitGroup

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -23,7 +25,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -138,7 +139,6 @@ func TestEarlierBackupsAreProtectedUntilTheKeep(t *testing.T) {
 }
 
 func TestPinsLeaveOnePlaceUnderTheLimit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 7)
 		limitProtections(w, "5")
@@ -154,7 +154,6 @@ func TestPinsLeaveOnePlaceUnderTheLimit(t *testing.T) {
 }
 
 func TestPinsDelayNoDestroyThatProtectsABackup(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		limit       string
 		placeIsUsed bool // by a person, after the pins
@@ -193,7 +192,6 @@ func TestPinsDelayNoDestroyThatProtectsABackup(t *testing.T) {
 }
 
 func TestPeopleCanMakeAPinTheirOwn(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 4)
 		w.Start()
@@ -217,7 +215,6 @@ func TestPeopleCanMakeAPinTheirOwn(t *testing.T) {
 }
 
 func TestPeopleCanApproveDeletingAPinnedBackup(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 3)
 		w.Call(w.Host, "PUT", localContent+earlier[0], "protected=1")
@@ -245,7 +242,6 @@ func TestPeopleCanApproveDeletingAPinnedBackup(t *testing.T) {
 }
 
 func TestProtectionThatPeopleRemoveIsNotSetAgain(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 3)
 		limitProtections(w, "3")
@@ -265,7 +261,6 @@ func TestProtectionThatPeopleRemoveIsNotSetAgain(t *testing.T) {
 }
 
 func TestPinsNeedNoPeopleAfterAFault(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, fault := range map[string]cluster.Fault{
 		"the call is lost":  {Kind: cluster.FaultCut},
 		"the reply is lost": {Kind: cluster.FaultCut, After: true},
@@ -295,7 +290,6 @@ func TestPinsNeedNoPeopleAfterAFault(t *testing.T) {
 }
 
 func TestPinThatArrivesAfterTheKeepIsLifted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		w.Start()
@@ -316,7 +310,6 @@ func TestPinThatArrivesAfterTheKeepIsLifted(t *testing.T) {
 }
 
 func TestHangingBackupStorageDelaysNoRemovalOrKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, _ := newPinSite(t, 3)
 		w.Start()
@@ -338,7 +331,6 @@ func TestHangingBackupStorageDelaysNoRemovalOrKeep(t *testing.T) {
 }
 
 func TestNextLeaderLiftsThePinsOfAGuestThatIsGone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 2)
 		editPolicy(w, func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 40s", 1) })
@@ -383,7 +375,6 @@ func restoreLedger(w *servicetest.World, from string) {
 }
 
 func TestRestoredLedgerFindsThePinsThatItHasForgotten(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, isGone := range map[string]bool{"the guest still waits": false, "the guest is gone": true} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -422,7 +413,6 @@ func TestRestoredLedgerFindsThePinsThatItHasForgotten(t *testing.T) {
 }
 
 func TestWithoutTheRightOnlyTheRecycleBinNamesTheRisk(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const role = "WritServiceStorage"
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 2)
@@ -447,7 +437,6 @@ func TestWithoutTheRightOnlyTheRecycleBinNamesTheRisk(t *testing.T) {
 }
 
 func TestGuestWithoutBackupsOrJobCostsNoCallForPins(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, _ := newPinSite(t, 0) // 105 has a job
 		backUp(w, 911)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/retention"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -92,7 +93,6 @@ func wantPinRecordClosed(w *servicetest.World) {
 }
 
 func TestNoCallAddsThePinsLine(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 2)
 		w.Call(w.Host, "PUT", localContent+earlier[0], "protected=1")
@@ -123,7 +123,6 @@ func TestNoCallAddsThePinsLine(t *testing.T) {
 }
 
 func TestLineWithoutARecordLetsNoDeletionLiftAProtection(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		w.Call(w.Host, "PUT", localContent+earlier[0], "protected=1", "notes="+url.QueryEscape(ownPinLine(w))) // as after a sync
@@ -140,7 +139,6 @@ func TestLineWithoutARecordLetsNoDeletionLiftAProtection(t *testing.T) {
 }
 
 func TestConfirmedProtectionOutlastsALiftOnItsWay(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		w.Start()
@@ -159,7 +157,6 @@ func TestConfirmedProtectionOutlastsALiftOnItsWay(t *testing.T) {
 }
 
 func TestRefusalToUnprotectNamesTheNotes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		w.Start()
@@ -172,7 +169,6 @@ func TestRefusalToUnprotectNamesTheNotes(t *testing.T) {
 }
 
 func TestOddFilesAreLeftAloneAndLoseTheirOldPins(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 2)
 		for i := range 3 {
@@ -197,7 +193,6 @@ func TestOddFilesAreLeftAloneAndLoseTheirOldPins(t *testing.T) {
 }
 
 func TestBackupsThatKeepFailingHoldUpNoOthers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, method := range []string{"GET", "PUT"} {
 		t.Run(method, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -225,7 +220,6 @@ func TestBackupsThatKeepFailingHoldUpNoOthers(t *testing.T) {
 }
 
 func TestRetryLeavesAProtectionThatPeopleHaveRemoved(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 3)
 		w.Start()
@@ -243,7 +237,6 @@ func TestRetryLeavesAProtectionThatPeopleHaveRemoved(t *testing.T) {
 }
 
 func TestPinsFollowSoonWhenTheirStorageIsBack(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	// The cluster lists a storage for five minutes after it has gone off.
 	for _, outage := range []time.Duration{3 * time.Minute, 12 * time.Minute} {
 		t.Run(outage.String(), func(t *testing.T) {
@@ -266,7 +259,6 @@ func TestPinsFollowSoonWhenTheirStorageIsBack(t *testing.T) {
 }
 
 func TestKeepPromisesNoEndOfPinsThatWereNeverSet(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for method, costsOps := range map[string]bool{"GET": false, "PUT": true} {
 		t.Run(method, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -294,7 +286,6 @@ func TestKeepPromisesNoEndOfPinsThatWereNeverSet(t *testing.T) {
 }
 
 func TestNotesThatCannotBeWrittenBackCostOneOpADay(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, _ := newPinSite(t, 0)
 		const volid = "pbs:backup/vm/105/2020-01-01T02:00:00Z"
@@ -318,7 +309,6 @@ func TestNotesThatCannotBeWrittenBackCostOneOpADay(t *testing.T) {
 }
 
 func TestStatusMentionsPinsThatRemainAfterAnHour(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		w.Start()
@@ -348,7 +338,6 @@ func TestStatusMentionsPinsThatRemainAfterAnHour(t *testing.T) {
 }
 
 func TestNoPinIsSentOnceItsGuestIsKept(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		w.Start()
@@ -370,7 +359,6 @@ func TestNoPinIsSentOnceItsGuestIsKept(t *testing.T) {
 }
 
 func TestPinsCostFewCallsAndFewLines(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const backups = 20
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, backups)

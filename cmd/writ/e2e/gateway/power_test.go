@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // letStopsPass puts a policy in force under which these guests can be stopped without approval.
@@ -121,7 +122,6 @@ func TestClusterWideShutdownSparesGuestsThatNeedApproval(t *testing.T) {
 }
 
 func TestOwnGuestIsNeitherPausedNorSuspended(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		w.Conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 911}, {Type: op.LXC, VMID: 300}}
@@ -154,7 +154,6 @@ func TestOwnGuestIsNeitherPausedNorSuspended(t *testing.T) {
 }
 
 func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		addPastTask(w)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const unusedDisk = "local-lvm:vm-911-disk-7"
@@ -61,7 +62,6 @@ func TestProtectionAfterTheRequestSavesUnusedDisk(t *testing.T) {
 }
 
 func TestPeopleCanDeleteUnusedDiskOfGuestInRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		addUnusedDisk(w)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newPruneWorld returns a world in which guest 200 has some old backups on tank, and a new one.
@@ -75,7 +76,6 @@ func passUntil(done func() bool) {
 }
 
 func TestStandingPruneFinishesWithoutBeingFollowed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newPruneWorld(t, 100, 4*time.Second)
 		allowPrunes(w, 100)
@@ -98,7 +98,6 @@ func TestStandingPruneFinishesWithoutBeingFollowed(t *testing.T) {
 
 // The outage comes when the last deletions have waited for longer than a call is retried without a poll.
 func TestPruneGetsAllRequestsDespiteLateOutage(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const backups = 50
 		w := newPruneWorld(t, backups, 6*time.Second)
@@ -122,7 +121,6 @@ func TestPruneGetsAllRequestsDespiteLateOutage(t *testing.T) {
 }
 
 func TestSlowPruneHoldsUpNoOtherStorageOrClient(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newPruneWorld(t, 40, 4*time.Second)
 		addBackups(w, 200, "local", 11)
@@ -147,7 +145,6 @@ func TestSlowPruneHoldsUpNoOtherStorageOrClient(t *testing.T) {
 }
 
 func TestPruneAsksPeopleBeyondLimitOfStandingOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newPruneWorld(t, 25, time.Second)
 		allowPrunes(w, 10)
@@ -162,7 +159,6 @@ func TestPruneAsksPeopleBeyondLimitOfStandingOrder(t *testing.T) {
 }
 
 func TestNoInTheMiddleStopsRestOfPrune(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, sayNo := range map[string]func(w *servicetest.World, upid string) error{
 		"void": func(w *servicetest.World, _ string) error {
 			all, _, err := w.Service.StandingDesk.List(w.T.Context())
@@ -201,7 +197,6 @@ func TestNoInTheMiddleStopsRestOfPrune(t *testing.T) {
 }
 
 func TestDeletionThatAwaitsItsTurnIsNotOverdue(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newPruneWorld(t, 30, 4*time.Second)
 		allowPrunes(w, 100)
@@ -220,7 +215,6 @@ func TestDeletionThatAwaitsItsTurnIsNotOverdue(t *testing.T) {
 
 // A deletion that has failed once goes to the back of the queue, so no one knows when writ would give up on it.
 func TestDelayedDeletionShowsNoExpiry(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newPruneWorld(t, 12, 4*time.Second)
 		pruneToOne(w, "tank")
@@ -235,7 +229,6 @@ func TestDelayedDeletionShowsNoExpiry(t *testing.T) {
 }
 
 func TestPruneOnlyGoesOnAfterRestartIfItIsFollowed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const backups, limit = 24, 20
 	for name, isFollowed := range map[string]bool{"followed": true, "not followed": false} {
 		t.Run(name, func(t *testing.T) {
@@ -291,7 +284,6 @@ func droppedCalls(w *servicetest.World) (entries []string) {
 }
 
 func TestKeepRightAfterPruneBeginsStopsIt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const backups = 100
 		w := newPruneWorld(t, backups, time.Second)
@@ -337,7 +329,6 @@ func orderedNonces(w *servicetest.World) (all []op.Nonce) {
 }
 
 func TestRequestsOfPruneShareOneLook(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newPruneWorld(t, 12, 100*time.Millisecond)
 		w.Calls.Take()
@@ -366,7 +357,6 @@ func TestRequestsOfPruneShareOneLook(t *testing.T) {
 }
 
 func TestLongPruneRenewsItsLook(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const backups = 20
 		w := newPruneWorld(t, backups, 4*time.Second)
@@ -391,7 +381,6 @@ func TestLongPruneRenewsItsLook(t *testing.T) {
 }
 
 func TestNoToBackupShowsAfterManyOtherNoes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupSite(t)
 		w.Conf.Limits.OpenRequestsPerCaller = 1000

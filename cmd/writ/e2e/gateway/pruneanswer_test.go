@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -8,11 +10,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestPruneThatNoRoleMayApproveIsRefusedAtOnce(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Sim.AddStorage(pvesim.Storage{ID: "newer", Type: "dir", Path: "/mnt/newer", Content: []string{"backup"}})

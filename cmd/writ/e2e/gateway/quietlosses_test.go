@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,11 +12,9 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestEditOfStorageSparesKeyThatItDoesNotName(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.AddStorage(pvesim.Storage{ID: "pbs", Type: "pbs", Shared: true, Content: []string{"backup"}})
@@ -40,7 +40,6 @@ func TestEditOfStorageSparesKeyThatItDoesNotName(t *testing.T) {
 }
 
 func TestDroppingReplicaNeedsApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Start()
@@ -82,7 +81,6 @@ func TestDroppingReplicaNeedsApproval(t *testing.T) {
 }
 
 func TestUploadOnlyReplacesFileThatMayBeDeleted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		for _, name := range []string{"my_os.iso", "spare.iso"} {
@@ -116,7 +114,6 @@ func TestUploadOnlyReplacesFileThatMayBeDeleted(t *testing.T) {
 }
 
 func TestUploadIsJudgedByNameThatHostUses(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const used = "local:iso/b_ro.iso"
 		w := newCallSite(t)
@@ -165,7 +162,6 @@ func TestUploadIsJudgedByNameThatHostUses(t *testing.T) {
 }
 
 func TestMaxfilesOnlyGoesToPeopleIfHostKnowsIt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.AddStorage(pvesim.Storage{ID: "pbs", Type: "pbs", Shared: true, Content: []string{"backup"}})
@@ -187,7 +183,6 @@ func TestMaxfilesOnlyGoesToPeopleIfHostKnowsIt(t *testing.T) {
 }
 
 func TestToolReplacesItsOwnCloudInitImage(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Start()

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // losePeer leaves pve1 as the last of two nodes.
@@ -23,7 +24,6 @@ func losePeer(w *servicetest.World, expectOneVote bool) {
 }
 
 func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		for _, expectOneVote := range []bool{false, true} {
 			w := servicetest.NewWorld(t, "pve1", "pve2")
@@ -38,7 +38,6 @@ func TestLastNodeOnlyDestroysAfterExpectingOneVote(t *testing.T) {
 }
 
 func TestOnlyFreshAnswerOfSameNodeProvesQuorum(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, answer := range map[string]string{
 		"no quorum any more": `[{"type":"quorum","node":"pve1","quorate":0}]`,
 		"another node":       `[{"type":"quorum","node":"pve2","quorate":1}]`,

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // How a click gets done.
@@ -33,7 +34,6 @@ type dayClick struct {
 
 // The recording has the everyday clicks in Proxmox VE's page for which administrators would otherwise need the host's own address.
 func TestEverydayClicksWorkThroughGateway(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		file, err := os.Open("testdata/tools/clicks.jsonl")
 		if err != nil {

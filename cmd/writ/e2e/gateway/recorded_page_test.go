@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A pageRequest was sent by Proxmox VE's own web page.
@@ -36,7 +37,6 @@ const noCeph = "binary not installed: /usr/bin/ceph-mon\n"
 
 // Reads return what the host returns. Clicks take effect at once or after an approval.
 func TestPageReadsAsAtHostAndClicksTakeEffect(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		file, err := os.Open("testdata/tools/page.jsonl")
 		if err != nil {

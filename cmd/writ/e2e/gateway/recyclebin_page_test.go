@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // remove clicks Remove, and waits until the machine is in the recycle bin.
@@ -56,7 +57,6 @@ func isInBin(w *servicetest.World, vmid int) bool {
 }
 
 func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
 		w := servicetest.NewRecyclingWorld(t)
@@ -100,7 +100,6 @@ func TestBrowsersSeeTagAndNotesOfGuestInRecycleBin(t *testing.T) {
 }
 
 func TestClicksKeepGuestInRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const config = "/nodes/pve1/qemu/105/config"
 		w := servicetest.NewRecyclingWorld(t)
@@ -154,7 +153,6 @@ func shortenUndo(w *servicetest.World) {
 }
 
 func TestUntickingProtectionLeavesFence(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
 		w := servicetest.NewRecyclingWorld(t)
@@ -186,7 +184,6 @@ func TestUntickingProtectionLeavesFence(t *testing.T) {
 }
 
 func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		shortenUndo(w)
@@ -213,7 +210,6 @@ func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 }
 
 func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.PowerGuest(911, true)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func hasVolume(w *servicetest.World, id string) bool {
@@ -30,7 +31,6 @@ func addFile(w *servicetest.World, id string) {
 }
 
 func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Call(w.Gateway, "GET", "/nodes/pve1/qemu/105/config")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestRefusedAttemptsAreOnRecord(t *testing.T) {
@@ -108,7 +109,6 @@ func wantRefusal(w *servicetest.World, user, reason string) {
 
 // The page gets its task before the policy is checked.
 func TestUnknownNodeIsNotBlamedOnPolicy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		a := w.Call(w.Gateway, "DELETE", "/nodes/PVE1/storage/local-lvm/content/local-lvm:vm-9999-pvc-a")

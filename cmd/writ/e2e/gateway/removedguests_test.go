@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // asTool sends a request with the user's ticket, but not from a browser unless the headers say so.
@@ -163,7 +164,6 @@ func TestKeepEndsRequestToFreeNumber(t *testing.T) {
 }
 
 func TestToolLearnsWhoKeptGuestAfterItAskedForTheNumber(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, declined := range map[string]bool{"open request": false, "declined request": true} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {

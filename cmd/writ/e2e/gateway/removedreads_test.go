@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A readDifference says why some reads differ between a guest in the recycle bin and a destroyed one.
@@ -75,7 +76,6 @@ func isRead(pattern, read string) bool {
 var noise = regexp.MustCompile(`"(uptime|time|localtime|disk)":[0-9]+|"content":"[a-z,]+"`)
 
 func TestToolReadsClusterAsIfRemovedGuestWereDestroyed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Sim.AddPool("runners", "", "local")

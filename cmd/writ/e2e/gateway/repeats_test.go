@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -9,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // wantRequestWith returns the task of a call that must open the only request, with exactly these parameters.
@@ -26,7 +27,6 @@ func wantRequestWith(w *servicetest.World, a sitetest.Answer, want op.Params) (u
 }
 
 func TestCallWithOtherOptionsIsNoRepeatOfARefusedOne(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const (
 		all     = "/nodes/pve1/qemu/911?purge=1&destroy-unreferenced-disks=1"
 		nothing = "/nodes/pve1/qemu/911?purge=0&destroy-unreferenced-disks=0"

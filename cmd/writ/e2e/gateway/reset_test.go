@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -108,7 +109,6 @@ func TestResetCoversWhicheverGuestIsInThePool(t *testing.T) {
 }
 
 func TestResetTermsLeaveOtherCallsOnARebuiltGuestRefused(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	allowReset := func(w *servicetest.World) { w.Allow(labPool, onlyClean, 1, op.SnapshotRollback) }
 	const sameRollback = "writ request 300 --class snapshot-rollback --snapshot clean"
 
@@ -195,7 +195,6 @@ func attentionText(w *servicetest.World) string {
 }
 
 func TestResetSparesWaitingAndKeptGuests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Allow(labPool, onlyClean, 5, op.SnapshotRollback)
@@ -217,7 +216,6 @@ func TestResetSparesWaitingAndKeptGuests(t *testing.T) {
 
 // A guest on that node may use the same disk. Only a rotation accepts that.
 func TestResetOnSharedStorageWaitsWhileANodeIsOff(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		w.Sim.AddPool("s01", "")
@@ -235,7 +233,6 @@ func TestResetOnSharedStorageWaitsWhileANodeIsOff(t *testing.T) {
 }
 
 func TestResetRunsInTheHourAfterTheNumberHasChangedHands(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Allow(labPool, onlyClean, 5, op.SnapshotRollback)
@@ -255,7 +252,6 @@ func TestResetRunsInTheHourAfterTheNumberHasChangedHands(t *testing.T) {
 }
 
 func TestReasonNamesAKeepThatOnlyAnOrderForOtherClassesLifts(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Allow(labPool, onlyClean, 5, op.SnapshotRollback)
@@ -276,7 +272,6 @@ func TestReasonNamesAKeepThatOnlyAnOrderForOtherClassesLifts(t *testing.T) {
 }
 
 func TestResetIsBoundToTheGuestThatItFound(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Allow(labPool, onlyClean, 5, op.SnapshotRollback)
@@ -294,7 +289,6 @@ func TestResetIsBoundToTheGuestThatItFound(t *testing.T) {
 }
 
 func TestLogSaysThatACoveredCallNeedsARead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		buildLabMachine(w)
@@ -319,7 +313,6 @@ func TestLogSaysThatACoveredCallNeedsARead(t *testing.T) {
 }
 
 func TestLogSaysThatARemovalNeededARead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewUndoWorld(t)
 		w.AllowRemovals("terraform@pve!tf", "1h")

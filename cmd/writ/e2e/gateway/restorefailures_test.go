@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A failingRestore would lose its machine. The way around is another storage if there is one, and otherwise to delete scsi1.
@@ -24,7 +25,6 @@ type failingRestore struct {
 }
 
 func TestFailingRestoreIsRefusedBeforeShutdownAndAdviceWorks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const cloudInit = "local-lvm:vm-200-cloudinit,media=cdrom"
 	for name, c := range map[string]failingRestore{
 		"disk on a removed storage":       {since: settings{"scsi1": "old:vm-200-disk-1"}, advice: "detach scsi1"},
@@ -81,7 +81,6 @@ func (c failingRestore) play(t *testing.T) {
 }
 
 func TestLeftoverCloudInitImageCanBeDeletedAsAdvised(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const image = "local-lvm:vm-200-cloudinit"
 		w := newDestinationWorld(t)
@@ -118,7 +117,6 @@ func tryToApprove(w *servicetest.World, r request.Request) error {
 }
 
 func TestStorageRemovedAfterRequestCancelsShutdown(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDestinationWorld(t)
 		// The disk is another guest's, so the plan is the same without its storage.

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -142,7 +143,6 @@ func TestGatewayReadsDefaultsOfGuestsNode(t *testing.T) {
 }
 
 func TestPeopleReadWhichJobPrunesWaitingGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct{ job, rule, advice, step string }{
 		"listed":          {"vmid=105,911&" + keepThree, "", "take guest 105 out of that job", "vmid=911"},
 		"only guest":      {"vmid=105&" + keepThree, "", "disable that job", "enabled=0"},
@@ -255,7 +255,6 @@ func TestErrorsNameHiddenGuestsInRecycleBin(t *testing.T) {
 }
 
 func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const (
 		guests = "/nodes/pve1/qemu"
 		disk   = "local-lvm:vm-200-disk-0"
@@ -306,7 +305,6 @@ func TestDiskThatAnotherGuestMayHaveUsedNeedsApproval(t *testing.T) {
 }
 
 func TestUnlistedDiskIsNotDeleted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		kind         pvesim.Kind
 		key, content string

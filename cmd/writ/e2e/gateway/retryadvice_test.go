@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // These tests follow the advice of a failed order, to show that it is true.
@@ -44,7 +45,6 @@ func wantSuccess(t *testing.T, s request.Status) {
 }
 
 func TestRetryAdviceForStrandedGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		addPastTask(w)
@@ -66,7 +66,6 @@ func TestRetryAdviceForStrandedGuest(t *testing.T) {
 }
 
 func TestRetryAdviceWaitsForTheFence(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newFencingWorld(t)
 		injectFault(w, cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/pve1/qemu/911"})
@@ -86,7 +85,6 @@ func TestRetryAdviceWaitsForTheFence(t *testing.T) {
 }
 
 func TestRetryAdviceWarnsOfChangedTarget(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		repeatables[op.GuestDestroy](w).send(w)
@@ -101,7 +99,6 @@ func TestRetryAdviceWarnsOfChangedTarget(t *testing.T) {
 }
 
 func TestRetryAdviceForHostCall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const path, form = "/nodes/pve2/status", "command=reboot"
 		w := newCallSite(t, "pve1", "pve2")

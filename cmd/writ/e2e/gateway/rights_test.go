@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -137,7 +138,6 @@ func TestLongListsOfGuestsCostFewReads(t *testing.T) {
 }
 
 func TestRowShowsThatGuestWasKept(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		alice := pageOf(w, "alice")
@@ -217,7 +217,6 @@ func TestChangeWithTaskIsNotListedAsDone(t *testing.T) {
 }
 
 func TestRollbackNeedsRightToPowerWhereTheHostDemandsIt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const guest = "/nodes/pve1/qemu/911"
 	for name, c := range map[string]struct {
 		node, front     string // their releases

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -24,7 +26,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // These tests hold the law "an op waits before its announcement, never after it".
@@ -183,7 +184,6 @@ func waysToStopBatch() map[string]func(*servicetest.World) {
 }
 
 func TestAtMostFiveCallsFollowCancellation(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	hosts := map[string]func(*servicetest.World){
 		"slow tokens": func(w *servicetest.World) { delayTokens(w, 250*time.Millisecond) },
 		"slow host":   func(w *servicetest.World) { delayHost(w, 50*time.Millisecond) },
@@ -218,7 +218,6 @@ func TestAtMostFiveCallsFollowCancellation(t *testing.T) {
 
 // The host makes one token at a time, with two calls. So those calls are the least that a batch can take.
 func TestTurnsKeepHostBusy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const guests, latency = 60, 50 * time.Millisecond
 	for _, store := range []string{"local-lvm", "ceph"} {
 		for _, nodes := range []int{1, 4} {
@@ -249,7 +248,6 @@ func TestTurnsKeepHostBusy(t *testing.T) {
 // The tokens of each batch take longer than an op under a standing order is valid. Its first guests share a lane, so the later ones could
 // overtake them.
 func TestLongQueueLetsNoOpExpire(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		store string
 		nodes []string
@@ -277,7 +275,6 @@ func TestLongQueueLetsNoOpExpire(t *testing.T) {
 }
 
 func TestSilenceDuringBatchDelaysNoOpElsewhere(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		silent       cluster.Fault
 		store        string
@@ -315,7 +312,6 @@ func TestSilenceDuringBatchDelaysNoOpElsewhere(t *testing.T) {
 
 // Both batches take all of limits.parallel.
 func TestPersonsStopOvertakesBatch(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, silent := range map[string]bool{"healthy storage": false, "silent storage": true} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -370,7 +366,6 @@ func (e *election) wait() error {
 }
 
 func TestElectionAtAnyStepFailsNoQueuedOp(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, stream := range []string{"policy", "volumes-", "op-", "standing-", "agent-"} {
 		t.Run(stream, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -414,7 +409,6 @@ func TestElectionAtAnyStepFailsNoQueuedOp(t *testing.T) {
 }
 
 func TestSlowTokenDoesNotAgeKnowledgeOfOtherGuests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBurstWorld(t)
 		paths := addBatch(w, 300, 2, "local-lvm", "pve1")

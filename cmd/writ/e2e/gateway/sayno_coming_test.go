@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -45,7 +46,6 @@ func readBin(w *servicetest.World) (list requests.RecycledList) {
 
 // The keep begins at many moments, so that it meets removals at each step from the gateway to the recycle bin.
 func TestKeepOfCallerStopsRemovalsAtEveryStage(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, flags := range [][]string{{"--removed-by", toolsName}, {"--since", "1h"}} {
 		for after := time.Duration(0); after < 4*time.Second; after += 450 * time.Millisecond {
 			bubbletest.Run(t, func(t *testing.T) {

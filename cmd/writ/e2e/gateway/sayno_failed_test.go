@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A repeatable is a call that takes data from guest 911. Its task can fail without effect at one stage.
@@ -78,7 +79,6 @@ func keep911(w *servicetest.World, by request.Caller) error {
 }
 
 func TestNoStopsTheRepeatOfEveryKindOfFailedOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	holder, stranger := request.Caller{Name: "bob", Approves: true}, request.Caller{Name: "eve", Approves: true, ReadsAll: true}
 	for class, prepare := range repeatables {
 		for _, no := range []string{"decline", "keep"} {
@@ -110,7 +110,6 @@ func TestNoStopsTheRepeatOfEveryKindOfFailedOrder(t *testing.T) {
 }
 
 func TestCallGoesToPeopleAfterANoToItsExpiredAttempt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, standing := range []bool{true, false} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := servicetest.NewWorld(t)
@@ -141,7 +140,6 @@ func TestCallGoesToPeopleAfterANoToItsExpiredAttempt(t *testing.T) {
 }
 
 func TestKeepOfDestroyedGuestDoesNotSucceedThroughAnOlderFailure(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		repeatables[op.SnapshotRollback](w).fail(w)
@@ -155,7 +153,6 @@ func TestKeepOfDestroyedGuestDoesNotSucceedThroughAnOlderFailure(t *testing.T) {
 }
 
 func TestDeclineIsTooLateAfterTheToolsRetryHasDestroyedTheGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"911"}}, signedop.Only{}, 10, op.GuestDestroy)

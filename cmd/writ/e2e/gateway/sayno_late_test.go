@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // approver holds the role, but lacks the scope void.
@@ -55,7 +56,6 @@ func wantTooLate(t *testing.T, err error, running bool) {
 }
 
 func TestApproversLateNoStopsTheRepeatOfEveryKindOfOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for class, prepare := range repeatables {
 		for _, no := range []string{"decline", "keep"} {
 			t.Run(fmt.Sprint(class, "/", no), func(t *testing.T) {
@@ -110,7 +110,6 @@ func TestLateNoStopsTheServicesOwnRetry(t *testing.T) {
 
 // The op is voided in the tool's name, and a tool's own void doesn't stop its next call.
 func TestLateNoCountsAfterTheToolsOwn(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		allow911(w, op.GuestDestroy)
@@ -133,7 +132,6 @@ func TestLateNoCountsAfterTheToolsOwn(t *testing.T) {
 }
 
 func TestNoEndsTheRepeatThatIsBeingChecked(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, no := range []string{"decline", "void"} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := servicetest.NewWorld(t)
@@ -158,7 +156,6 @@ func TestNoEndsTheRepeatThatIsBeingChecked(t *testing.T) {
 }
 
 func TestDeclineIsTooLateOnceTheRepeatHasBegun(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		allow911(w, op.SnapshotRollback)
@@ -176,7 +173,6 @@ func TestDeclineIsTooLateOnceTheRepeatHasBegun(t *testing.T) {
 }
 
 func TestNoIsTooLateForARequestThatAStandingOrderHasTakenOver(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		call := repeatables[op.GuestDestroy](w)
@@ -195,7 +191,6 @@ func TestNoIsTooLateForARequestThatAStandingOrderHasTakenOver(t *testing.T) {
 }
 
 func TestExpiredFailureNeitherWarnsNorBlocksARequestersKeep(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		n := repeatables[op.GuestDestroy](w).fail(w)
@@ -223,7 +218,6 @@ func TestExpiredFailureNeitherWarnsNorBlocksARequestersKeep(t *testing.T) {
 
 // With other options, a repeat doesn't join the running order. It waits for the target instead.
 func TestLateNoEndsTheRepeatThatWaitsBehindTheAttempt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, no := range []string{"decline", "void", "keep"} {
 		t.Run(no, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -261,7 +255,6 @@ func TestLateNoEndsTheRepeatThatWaitsBehindTheAttempt(t *testing.T) {
 }
 
 func TestDeclineOfASucceededOrderLeavesTheNextCallAlone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		call := repeatables[op.SnapshotRollback](w)
@@ -279,7 +272,6 @@ func TestDeclineOfASucceededOrderLeavesTheNextCallAlone(t *testing.T) {
 }
 
 func TestCollectorsGetWhoSaidNoLateAndWhy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		upTo := w.Collect()
@@ -312,7 +304,6 @@ func newFencingWorld(t *testing.T) *servicetest.World {
 }
 
 func TestLateNoKeepsAWaitingGuestOnceItsFenceIsLifted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const path = "/nodes/pve1/qemu/911"
 		w := newFencingWorld(t)

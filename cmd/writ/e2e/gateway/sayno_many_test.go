@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -34,7 +36,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // firstRemoved is the first guest that removeMany puts into the recycle bin.
@@ -189,7 +190,6 @@ func waysToCancel() map[string]wayToCancel {
 
 // This is the law "first every cancellation, then the slow work". A browser test holds the page's buttons to it.
 func TestEveryCancellationIsOnRecordWhileHostIsSilent(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const guests = 40 // more than a command sends at a time
 	for name, cancel := range waysToCancel() {
 		t.Run(name, func(t *testing.T) {
@@ -248,7 +248,6 @@ func getFromService(w *servicetest.World, path string, into any) {
 }
 
 func TestHundredKeptGuestsAreBackWithinMinute(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		removeMany(w, 100)
@@ -266,7 +265,6 @@ func TestHundredKeptGuestsAreBackWithinMinute(t *testing.T) {
 }
 
 func TestRestartedServiceFinishesRecordedKeeps(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		all := removeMany(w, 12)
@@ -285,7 +283,6 @@ func TestRestartedServiceFinishesRecordedKeeps(t *testing.T) {
 }
 
 func TestKeepOfManyEndsOnSilentHostAndSaysTheyAreSafe(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		removeMany(w, 3)
@@ -299,7 +296,6 @@ func TestKeepOfManyEndsOnSilentHostAndSaysTheyAreSafe(t *testing.T) {
 }
 
 func TestKeepOfManyReportsGuestThatIsGone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		removeMany(w, 2)
@@ -313,7 +309,6 @@ func TestKeepOfManyReportsGuestThatIsGone(t *testing.T) {
 }
 
 func TestKeepOfManyWinsAgainstTheirDayOnSlowHost(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "2m")
 		all := removeMany(w, 12)
@@ -334,7 +329,6 @@ func TestKeepOfManyWinsAgainstTheirDayOnSlowHost(t *testing.T) {
 }
 
 func TestRemovalOfMarksIsNotShownAsLostCall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		n := removeMany(w, 1)[0].Nonce
@@ -351,7 +345,6 @@ func TestRemovalOfMarksIsNotShownAsLostCall(t *testing.T) {
 }
 
 func TestCommandReadsHostsListOnce(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, command := range []string{"keep", "decline"} {
 		t.Run(command, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -374,7 +367,6 @@ func TestCommandReadsHostsListOnce(t *testing.T) {
 }
 
 func TestKeepCountsItsOrdersAndReadsNoOthers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, first, _ := servicetest.NewReplicas(t)
 		w.Conf, w.Patience = &first, 0
@@ -407,7 +399,6 @@ func TestKeepCountsItsOrdersAndReadsNoOthers(t *testing.T) {
 }
 
 func TestBackupsOfGuestsCostTheSameInLargerCluster(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		removeMany(w, 2)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,11 +15,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestDeclineOfManyReportsGuestThatIsGone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		removeMany(w, 2)
@@ -31,7 +31,6 @@ func TestDeclineOfManyReportsGuestThatIsGone(t *testing.T) {
 }
 
 func TestKeepOfManyReportsGoneGuestToTokenThatCannotRead(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const secret = "of an emergency button"
 		w := newAccidentWorld(t, "14d")
@@ -51,7 +50,6 @@ func TestKeepOfManyReportsGoneGuestToTokenThatCannotRead(t *testing.T) {
 
 // A repeated keep can answer with another order that it has declined, which has no wait.
 func TestKeepOfManyStaysSafeIfItsRepeatHasNoWait(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		var keeps atomic.Int64
 		service := bubbletest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -71,7 +69,6 @@ func TestKeepOfManyStaysSafeIfItsRepeatHasNoWait(t *testing.T) {
 }
 
 func TestKeepOfManyCallsNoKeptGuestUnsafe(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newAccidentWorld(t, "14d")
 		removeMany(w, 3)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var bob = request.Caller{Name: "bob", Voids: true, ReadsAll: true}
@@ -55,7 +56,6 @@ func sendWithoutWaiting(w *servicetest.World, method, path string) string {
 }
 
 func TestNoWhileTheRequestIsWrittenLeavesTheGuestAlone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		slowDown(w, "local") // only the plan lists backups
@@ -69,7 +69,6 @@ func TestNoWhileTheRequestIsWrittenLeavesTheGuestAlone(t *testing.T) {
 }
 
 func TestNoWorksUntilTheOpIsAnnounced(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	moments := map[string]func(w *servicetest.World){
 		"first try": func(w *servicetest.World) { slowDown(w, "nas") },
 		"claimed":   func(w *servicetest.World) { slowDown(w, "nas") },
@@ -121,7 +120,6 @@ func TestNoWorksUntilTheOpIsAnnounced(t *testing.T) {
 }
 
 func TestOnlyApproversDeclineACall(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		setOffline(w, true)
@@ -135,7 +133,6 @@ func TestOnlyApproversDeclineACall(t *testing.T) {
 }
 
 func TestDelayedCallLivesOnRepeatsAndClicks(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		setOffline(w, true)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // replaceInPolicy replaces pairs of texts in the policy of a running service, and loads it.
@@ -58,7 +59,6 @@ func rootsPage(w *servicetest.World) page {
 }
 
 func TestClickAsRootNeedsTwoSigners(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		rootsPage(w).call("DELETE", "/nodes/pve1/qemu/911", "")
@@ -85,7 +85,6 @@ func TestClickAsRootNeedsTwoSigners(t *testing.T) {
 }
 
 func TestOneSignerRunsNeitherRemovalNorCallOfRoot(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t)
 		w.Sim.EditGuest(100, map[string]string{"protection": "1"})
@@ -108,7 +107,6 @@ func TestOneSignerRunsNeitherRemovalNorCallOfRoot(t *testing.T) {
 }
 
 func TestOtherUnknownRequestersNeedOneSigner(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		_, err := w.Sim.AddToken("root@pam!ci", pvesim.Token{Secret: "secret"})
@@ -125,7 +123,6 @@ func TestOtherUnknownRequestersNeedOneSigner(t *testing.T) {
 }
 
 func TestRenamedPersonCannotApproveOwnRequest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		carol := addCarol(w)

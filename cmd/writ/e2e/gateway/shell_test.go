@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -80,7 +81,6 @@ func (b *sharedBuffer) String() string {
 }
 
 func TestShellTicketsOnlyReachTheirCaller(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newShellSite(t)
 	var logged, notices, changes, ledger sharedBuffer

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func addBackupShare(w *servicetest.World) {
@@ -29,7 +30,6 @@ func takeCalls(w *servicetest.World, part string) int {
 }
 
 func TestSilentStorageDelaysNoPinsOnOtherStorages(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, earlier := newPinSite(t, 1)
 		addBackupShare(w)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A standing order covers the tool's own guests, up to its limit.
@@ -54,7 +55,6 @@ func TestStandingOrderCoversOwnGuests(t *testing.T) {
 // A tool reads a guest and destroys it later. Meanwhile another tool has replaced the guest by one that looks the
 // same.
 func TestLateDestroySparesGuestOfOtherTool(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Allow(signedop.On{VMIDs: []string{"300-301"}}, signedop.Only{}, 5, op.GuestDestroy)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
@@ -129,7 +130,6 @@ func auditReport(w *servicetest.World, vmid int) string {
 }
 
 func TestRecycleBinEmptiesItself(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewUndoWorld(t)
 		w.AllowRemovals(toolToken, "1s")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // approves clicks a power button of a machine, and signs the request.
@@ -25,7 +26,6 @@ func (p page) approves(vmid int, button, form string) op.Nonce {
 }
 
 func TestKeepAndStopWaitForNoOtherGuestsShutdown(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Remove(105)
@@ -67,7 +67,6 @@ func TestKeepAndStopWaitForNoOtherGuestsShutdown(t *testing.T) {
 }
 
 func TestStopWorksAfterPeopleHaveStoppedAHungReboot(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewSite(t)
 		mustAddGuest(w, pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "hung", Disks: []string{"local-lvm:1"}, Running: true})

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // letPass replaces the rules under without_approval.
@@ -150,7 +151,6 @@ func TestStopPassesAtStandby(t *testing.T) {
 }
 
 func TestStopPassesWithoutDatabase(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w, first, second, outage := servicetest.NewReplicasWithOutage(t)
 	w.Patience = 0
@@ -192,7 +192,6 @@ func TestStopPassesWithoutDatabase(t *testing.T) {
 }
 
 func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, hasServiceUser := range map[string]bool{"service user": true, "shared token": false} {
 		t.Run(name, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -24,7 +26,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newBackupServerWorld returns a world with the storage tank, on a backup server that takes a second for each read. Terms are added
@@ -218,7 +219,6 @@ func addSilentShares(w *servicetest.World) {
 }
 
 func TestStorageTroubleOnlyConcernsOpsThatNeedIt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	rows := map[string]struct {
 		call  func(savedMachine) string
 		terms string
@@ -259,7 +259,6 @@ func TestStorageTroubleOnlyConcernsOpsThatNeedIt(t *testing.T) {
 
 // Only the backup's configuration names the destination, so that read must survive the queue.
 func TestDeadDestinationAmongManyRestoresIsRefused(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupServerWorld(t, "")
 		machines := addSavedMachines(w, 40)
@@ -278,7 +277,6 @@ func TestDeadDestinationAmongManyRestoresIsRefused(t *testing.T) {
 }
 
 func TestRestoreOvertakesPrune(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const pruned = 70 // more than the engine runs at a time
 		w := newBackupServerWorld(t, "")
@@ -315,7 +313,6 @@ func TestRestoreOvertakesPrune(t *testing.T) {
 }
 
 func TestBackupOnHealthyDatastoreEmptiesBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupServerWorld(t, ", undo: 1m, backup: exists")
 		open := requestAll(w, addSavedMachines(w, 2), savedMachine.destroy)
@@ -334,7 +331,6 @@ func TestBackupOnHealthyDatastoreEmptiesBin(t *testing.T) {
 }
 
 func TestRestoresFromBackupServerRunSideBySide(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newBackupServerWorld(t, "")
 		injectFault(w, cluster.Fault{Kind: cluster.TaskDelay, TaskType: "qmrestore", Stage: cluster.StageStart, Delay: time.Minute, Times: -1})

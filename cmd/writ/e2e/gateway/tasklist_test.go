@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // listedTasks returns the ids in a node's list of tasks, and its total.
@@ -31,7 +32,6 @@ func listedTasks(p page, query string) (upids []string, total int) {
 }
 
 func TestOwnTasksObeyFiltersOfNodesList(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		declined := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/100").Text()
@@ -77,7 +77,6 @@ func TestOwnTasksObeyFiltersOfNodesList(t *testing.T) {
 }
 
 func TestOwnTasksTakeTheirPlaceInPagesOfNodesList(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		alice := pageOf(w, "alice")
@@ -105,7 +104,6 @@ func TestOwnTasksTakeTheirPlaceInPagesOfNodesList(t *testing.T) {
 }
 
 func TestActiveTasksAreListedOldestFirst(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		w.Sim.AddSnapshot(911, "clean", "")
@@ -132,7 +130,6 @@ func TestActiveTasksAreListedOldestFirst(t *testing.T) {
 }
 
 func TestWaitingTaskStaysListedBehindManyNewerOnes(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		waiting := w.Call(w.Gateway, "DELETE", "/nodes/pve1/qemu/100").Text()

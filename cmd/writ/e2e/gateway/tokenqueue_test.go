@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -18,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The law of these tests: writ's own queue never makes an outcome unknown.
@@ -68,7 +69,6 @@ func delayChangesOfUsers(w *servicetest.World, delay time.Duration) {
 }
 
 func TestBatchOfDeletionsOnBusyHostSucceeds(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDeletionWorld(t)
 		var deletions, hanging []request.Request
@@ -107,7 +107,6 @@ func TestBatchOfDeletionsOnBusyHostSucceeds(t *testing.T) {
 }
 
 func TestOnlyDelayAfterLastReadMakesDeletionUnknown(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, c := range []struct {
 		store               string
 		perChange, onItsWay time.Duration

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -26,7 +28,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newToolWorld returns a world for third-party tools, which use TLS.
@@ -99,7 +100,6 @@ func (a ansible) run(module string, args map[string]any) ansibleResult {
 
 // Ansible reports the pending approval when its timeout ends. Its next run finds the guest gone.
 func TestWithAnsible(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	python := systemPython(t, "ansible_collections.community.general.plugins.modules.proxmox_kvm, proxmoxer",
 		"ansible and python3-proxmoxer")
@@ -178,7 +178,6 @@ func stickVolumes(w *servicetest.World, volumes string) {
 
 // A script with proxmoxer waits for approval, reads the host's warnings, and gets refusals as its own exceptions.
 func TestWithProxmoxer(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	python := systemPython(t, "proxmoxer, requests", "python3-proxmoxer")
 	w := newToolWorld(t)
@@ -341,7 +340,6 @@ func TestClusterAPIDeletesMachineThatNeverBecameReady(t *testing.T) {
 // The provider repeats its calls until the machine is gone. People approve one stop and one destroy, and the
 // next machine gets another VMID. The host's warnings make no difference.
 func TestClusterAPICreatesAndDeletesMachines(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newToolWorld(t)
 	c, made := newCapmox(w)

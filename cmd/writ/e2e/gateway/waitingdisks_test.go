@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestWaitingGuestHoldsDiskWithAnotherNumber(t *testing.T) {
@@ -39,7 +40,6 @@ func TestWaitingGuestHoldsDiskWithAnotherNumber(t *testing.T) {
 }
 
 func TestEnablingStorageNeedsApprovalIfJobPrunesWaitingGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const storage = "/storage/local"
 		w := newBackupSite(t)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // makeWait lets a person request that a machine be destroyed in two weeks. With undo in the policy, it goes into the recycle bin.
@@ -140,7 +141,6 @@ func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
 
 // Without the wait, this needs no op at all: the tool has made the guest, which has never run.
 func TestToolNeedsApprovalForUnusedDiskOfWaitingGuest(t *testing.T) {
-	slowtest.OnlyInCI(t) // the request waits until the creation lies clearly in the past
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
 		addPastTask(w)
@@ -188,7 +188,6 @@ func TestApprovedRemovalOfAStorageSparesGuestThatWaitsSince(t *testing.T) {
 }
 
 func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, newWorld := range map[string]func(*testing.T) *servicetest.World{
 		"in the recycle bin": func(t *testing.T) *servicetest.World { t.Helper(); return servicetest.NewRecyclingWorld(t) },
 		"for a later day":    func(t *testing.T) *servicetest.World { t.Helper(); return servicetest.NewWorld(t) },
@@ -262,7 +261,6 @@ func newRotatingWorld(t *testing.T) *servicetest.World {
 }
 
 func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const howToLift = "sign a new standing order with kept: [{type: qemu, vmid: 105}]"
 	for name, play := range map[string]func(*servicetest.World){
 		"not listed": func(w *servicetest.World) {
@@ -304,7 +302,6 @@ func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
 }
 
 func TestStandingOrderCoversKeptGuestThatItLists(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const snapshot = "/nodes/pve1/qemu/105/snapshot/"
 		w := newRotatingWorld(t)
@@ -356,7 +353,6 @@ func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
 
 // Without a uid, a guest with only new values would count as its own successor, which no wait holds.
 func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const container, machine = "/nodes/pve1/lxc/300", "/nodes/pve1/qemu/911"
 	const newMAC = "net0=name%3Deth0,hwaddr%3DBC:24:11:00:00:02"
 	for release, refuses := range map[string]bool{"9.2": true, "9.3": false} {
@@ -399,7 +395,6 @@ func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
 }
 
 func TestKeptBindsToUID(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guest = "/nodes/pve1/qemu/105"
 		w := newRotatingWorld(t)

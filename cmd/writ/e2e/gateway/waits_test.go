@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newDelayWorld has a guest on a NAS, whose snapshot a standing order lets the tool delete.
@@ -80,7 +81,6 @@ func TestDelayedCallNamesItsCauseAndGoesOn(t *testing.T) {
 }
 
 func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		then func(w *servicetest.World, upid string)
 		exit string
@@ -134,7 +134,6 @@ func TestDelayedCallNeverRunsAsASurprise(t *testing.T) {
 }
 
 func TestRequestNeverRunsUnderAnEarlierStandingOrder(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newDelayWorld(t)
 		setSecondNode(w, false)
@@ -149,7 +148,6 @@ func TestRequestNeverRunsUnderAnEarlierStandingOrder(t *testing.T) {
 }
 
 func TestRefusedForceStopsNothingWhenTheQuotaIsFull(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newCallSite(t, "pve1", "pve2")
 		w.Conf.Limits.WaitingRequestsPerCaller = 1

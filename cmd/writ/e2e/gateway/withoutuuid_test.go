@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package gateway
 
 import (
@@ -14,13 +16,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const serialOnly = "base64=1,serial=aHVudGVyMg=="
 
 func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const other = "0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"
 	for name, c := range map[string]struct {
 		before, meanwhile map[string]string // changes before and after the request
@@ -60,7 +60,6 @@ func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
 }
 
 func TestMachineWithoutUUIDGoesIntoRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.Sim.EditGuest(100, map[string]string{"smbios1": serialOnly})

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -10,7 +12,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // This file holds policy show, changes, doctor and the report to law 6. It compares them with what people did.
@@ -129,7 +130,6 @@ func (w *world) judgeSkippedWait(g *guest, isMarked bool) {
 }
 
 func TestAnswersAreTrueInKnownHistories(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, steps := range map[string]string{
 		"a wait and a keep bar a standing order":       "1 sign:0 remove:0 remove:1 keep:0",
 		"a tool destroys at once":                      "1 sign:60 remove:0",

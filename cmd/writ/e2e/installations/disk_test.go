@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -7,7 +9,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // diskFills lets another program fill the disk of writ's machine until the views stop. Meanwhile, alice keeps a guest, and may
@@ -78,7 +79,6 @@ func (w *world) judgeFreedDisk() {
 
 // Of two guests in the recycle bin, alice keeps one while the disk is full. The other one must go afterwards, unless she freezes.
 func TestFullDiskPasses(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, tt := range map[string]struct {
 		steps    string
 		destroys int

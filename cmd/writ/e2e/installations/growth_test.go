@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -249,14 +251,6 @@ func (c searchCounter) Subscribe(ctx context.Context, after eventstore.Cursor, f
 
 // inOwnProcess runs a test with a new installation, in a process whose memory and environment are its own.
 func inOwnProcess(t *testing.T, instances int, test func(*world)) {
-	t.Helper()
-	if !*inProcess {
-		slowtest.OnlyInCI(t)
-	}
-	inOwnProcessAtAnyLevel(t, instances, test)
-}
-
-func inOwnProcessAtAnyLevel(t *testing.T, instances int, test func(*world)) {
 	t.Helper()
 	if *inProcess {
 		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, instances)) })

@@ -1,13 +1,13 @@
+//go:build slow || long
+
 package installations
 
 import (
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-// The quick run has this one history: a guest is kept, the machine is restored from an older backup, and another guest goes.
+// A guest is kept, the machine is restored from an older backup, and another guest goes.
 func TestLawsHoldInOneHistory(t *testing.T) {
 	r := check(t, parseHistory(t, "1 sign:0 back-up:0 remove:0 keep:0 restore:0 request:2 approve:2 wait-out:0"), false)
 	if len(r.Skipped) > 0 || r.Destroys != 1 {
@@ -17,7 +17,6 @@ func TestLawsHoldInOneHistory(t *testing.T) {
 
 // Each of these histories breaks a law if a known mistake is made. A random history only has it now and then.
 func TestLawsHoldInKnownHistories(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, known := range [][2]string{
 		{"freeze survives a rollback", "1 sign:0 remove:0 snapshot:0 freeze:0 roll-back:0 accept:0"},
 		{"stricter rule survives a restore", "1 back-up:0 edit:1 restore:0"},
@@ -130,7 +129,6 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 
 // The laws promise no destroy while a node is off, but many clusters have a node that is always off.
 func TestWorkGoesOnDespiteNodeThatIsOff(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, steps := range map[string]string{
 		"local disk":                    "1 sign:0 host-fails:0 remove:0 wait:3",
 		"approver was shown its guests": "1 host-fails:0 request:2 approve:2 wait:3",

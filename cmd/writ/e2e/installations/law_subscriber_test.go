@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Law 6 also holds for a subscriber. It only folds events, as the manual describes them, and must agree with the two core views.
@@ -176,7 +177,6 @@ func (w *world) judgeObstacles(queue []listedOp, folded map[string]*foldedOp) {
 }
 
 func TestEveryReaderLearnsThatAnOpNeedsPeople(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	inOwnProcess(t, 2, func(w *world) {
 		w.setUndo(0)
 		w.pass(time.Minute)

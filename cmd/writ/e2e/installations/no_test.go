@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // This file has the table of all ways to say no, and what each must achieve. notrial_test.go plays one combination.
@@ -175,14 +176,11 @@ func TestEveryWayOfSayingNo(t *testing.T) {
 	for _, moment := range allMoments(t) {
 		for _, bin := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s,bin=%t", moment, bin), func(t *testing.T) {
-				if moment != whileLocked || bin {
-					slowtest.OnlyInCI(t)
-				}
 				instances := 1
 				if moment == duringTakeover || moment == beforeTakeover {
 					instances = 2
 				}
-				inOwnProcessAtAnyLevel(t, instances, func(w *world) { playCombinations(w, moment, bin) })
+				inOwnProcess(t, instances, func(w *world) { playCombinations(w, moment, bin) })
 			})
 		}
 	}
@@ -210,7 +208,7 @@ func playCombinations(w *world, moment string, bin bool) {
 			c := combination{no, destroy, moment, bin}
 			if why := c.whyImpossible(); why != "" {
 				w.T.Logf("impossible: %s against %s: %s", no, destroy, why)
-			} else if slowtest.Wanted() || no == voidByID || no == keepByName {
+			} else {
 				trials = append(trials, newTrial(w, c, firstTrialVMID+len(trials)))
 			}
 		}

@@ -1,10 +1,10 @@
+//go:build slow || long
+
 package installations
 
 import (
 	"testing"
 	"time"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestJudgeCountsOnlyDowntimesBeforeTheDestroy(t *testing.T) {
@@ -18,7 +18,6 @@ func TestJudgeCountsOnlyDowntimesBeforeTheDestroy(t *testing.T) {
 }
 
 func TestTakeoverMayRestartWaitThatWasApprovedDuringOutage(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const steps = "2 edit:709539 request:902956 host-fails:612539 approve:373066 wait-out:859543 repair:966737 wait:223463 " +
 		"restart:333264 wait-out:185498"
 

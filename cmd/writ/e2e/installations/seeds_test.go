@@ -1,8 +1,10 @@
+//go:build slow || long
+
 // Package installations plays random histories of whole installations, and judges them by the laws of docs/robustness.md.
 //
-//	WRIT_TEST_LEVEL=slow go test ./cmd/writ/e2e/installations          plays a few seeds
-//	go test ./cmd/writ/e2e/installations -v -first 7 -seeds 1 -tell    prints a story, with all that people were told
-//	go test ./cmd/writ/e2e/installations -v -first 5000 -for 1h -timeout 2h
+//	go test -tags slow ./cmd/writ/e2e/installations          plays a few seeds
+//	go test -tags slow ./cmd/writ/e2e/installations -v -first 7 -seeds 1 -tell    prints a story, with all that people were told
+//	go test -tags slow ./cmd/writ/e2e/installations -v -first 5000 -for 1h -timeout 2h
 //
 // writ setup makes each installation, and service.Start runs it with its real intervals in a synctest bubble. Only the network,
 // the cluster, the shared database and a full disk are simulated. People run the real commands, and tools call the gateway
@@ -34,7 +36,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/disktest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/internal/socketdir"
 )
 
@@ -59,7 +60,6 @@ func TestMain(m *testing.M) {
 func TestLawsHoldInRandomHistories(t *testing.T) {
 	count := *seeds
 	if count == 0 && *duration == 0 {
-		slowtest.OnlyInCI(t)
 		count = seedsInCI
 	}
 	var played uint64
@@ -152,7 +152,7 @@ func check(t *testing.T, h history, shrinks bool) result {
 	if shrinks {
 		h, r = shrink(h, r, func(h history) result { return playApart(t, h) })
 	}
-	t.Errorf("%s\n%s\nTo play it again: go test ./cmd/writ/e2e/installations -run Replay -tell -shrink=false -history '%s'",
+	t.Errorf("%s\n%s\nTo play it again: go test -tags slow ./cmd/writ/e2e/installations -run Replay -tell -shrink=false -history '%s'",
 		whole.Breaches[0].Rule, strings.Join(r.Story, "\n"), h)
 	return whole
 }

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -7,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // This file compares each guest's story with what people did and what happened on the host.
@@ -130,6 +130,5 @@ func (w *world) fatesOf(g *guest) []string {
 
 // The guest gets a new name and identity in the time that the restored ledger has lost.
 func TestStoryDoubtsThatGuestIsGoneAfterRestore(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	check(t, parseHistory(t, "1 remove:356546 snapshot:170379 keep:673142 change:512241 roll-back:350156 accept:541421"), false)
 }

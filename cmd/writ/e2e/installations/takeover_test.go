@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -8,11 +10,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestOverdueOrderRaisesOneAlarmDespiteTakeover(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	inOwnProcess(t, 2, func(w *world) {
 		w.must(w.call(clicker, http.MethodDelete, w.newRotator(pvesim.QEMU, 300, false).guest.path(), "", nil))
 		clocktest.Pass(time.Minute)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package installations
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // killAfter calls begin, and kills the service once the host has acted on a matching request.
@@ -30,7 +31,6 @@ func (w *world) killAfter(method, path string, begin func()) {
 }
 
 func TestRemovedProtectionSavesGuestWhileWritIsDown(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		protection   string // after the crash
 		crashesTwice bool
@@ -41,7 +41,7 @@ func TestRemovedProtectionSavesGuestWhileWritIsDown(t *testing.T) {
 		"second crash": {crashesTwice: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inOwnProcessAtAnyLevel(t, 1, func(w *world) {
+			inOwnProcess(t, 1, func(w *world) {
 				w.setUndo(briefUndo)
 				x := newTrial(w, combination{destroy: plainRequest}, firstTrialVMID)
 				// Only an older task proves that the node's list of tasks reaches back far enough.

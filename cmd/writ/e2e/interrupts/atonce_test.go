@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package interrupts_test
 
 import (
@@ -10,11 +12,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestTwoCosignsAtOnceEachHoldOrFail(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newStockSite(t)
 	withWrits(s)
 	mustRun(s, newKey)

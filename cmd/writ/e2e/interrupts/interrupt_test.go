@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package interrupts_test
 
 import (
@@ -46,12 +48,7 @@ const (
 
 func TestRepeatingInterruptedCommandFinishesIt(t *testing.T) {
 	for _, c := range commands {
-		t.Run(c.name, func(t *testing.T) {
-			if c.name != sample {
-				slowtest.OnlyInCI(t)
-			}
-			c.test(t)
-		})
+		t.Run(c.name, c.test)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package interrupts_test
 
 import (
@@ -14,9 +16,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/writfile"
 	"github.com/writ-pve/writ/domain/op"
 )
-
-// sample is the row of the quick tests.
-const sample = "token revoke"
 
 const (
 	firstSetup   = "setup -c -admin --person alice --key $/alice.key.pub --no-guest --yes"

@@ -20,5 +20,5 @@
 //
 // By default the tests are short. To run them for some minutes:
 //
-//	go test ./cmd/writ/e2e/kills -kills 300 -ledgerkills 20 -losses 200 -timeout 15m -v
+//	go test -tags slow ./cmd/writ/e2e/kills -kills 300 -ledgerkills 20 -losses 200 -timeout 15m -v
 package kills

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package kills_test
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/crashtest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var losses = flag.Int("losses", perHistory, "how often TestPowerLoss cuts the power")
@@ -39,7 +40,6 @@ const (
 // Whatever part of the unsynced data survives, the next start finds everything that was
 // acknowledged, launches nothing that may have been sent, and accepts a torn end.
 func TestPowerLoss(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	n := *losses
 	for first := 0; first < n; first += perHistory {

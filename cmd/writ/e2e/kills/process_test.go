@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package kills_test
 
 import (
@@ -11,7 +13,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // built is the program as an operator would get it, made once for all tests.
@@ -33,7 +34,6 @@ func TestMain(m *testing.M) {
 // build returns the program.
 func build(t *testing.T) string {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	built.once.Do(func() {
 		built.dir, built.err = os.MkdirTemp("", "writ-kills-") //nolint:usetesting // it outlives the test that makes it
 		if built.err == nil {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package planted
 
 import (
@@ -7,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // What each kind of change makes of this function.
@@ -81,7 +81,6 @@ func TestChanges(t *testing.T) {
 
 // A mistake that does not compile would make its test fail for nothing.
 func TestWhatDoesNotCompileIsFound(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	m, err := load()
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package planted
 
 // A mistake is a plausible change to one place in the program.

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package planted
 
 import (
@@ -36,7 +38,7 @@ type pkg struct {
 // load parses every package, once. The go command says which files belong to them here,
 // and has compiled what they import.
 var load = sync.OnceValues(func() (*module, error) {
-	cmd := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,Module,GoFiles,TestGoFiles,XTestGoFiles", "./...")
+	cmd := exec.Command("go", "list", "-tags=slow", "-deps", "-export", "-json=ImportPath,Dir,Export,Module,GoFiles,TestGoFiles,XTestGoFiles", "./...")
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {

@@ -1,9 +1,11 @@
+//go:build slow || long
+
 // Package planted checks whether the tests would catch dangerous mistakes. Each of them
 // would destroy data, falsify the record, or break a promise of the recycle bin.
 //
-//	WRIT_TEST_LEVEL=slow go test ./cmd/writ/e2e/planted                checks that each mistake can still be made
-//	WRIT_TEST_LEVEL=long go test ./cmd/writ/e2e/planted -timeout 30m   makes each one, and checks that its test fails
-//	WRIT_TEST_LEVEL=long go test ./cmd/writ/e2e/planted -run 'Planted/expired'
+//	go test -tags slow ./cmd/writ/e2e/planted                checks that each mistake can still be made
+//	go test -tags long ./cmd/writ/e2e/planted -timeout 30m   makes each one, and checks that its test fails
+//	go test -tags long ./cmd/writ/e2e/planted -run 'Planted/expired'
 //
 // A mistake is made in a copy of one file, which go test -overlay uses for one run. The program itself has
 // no switches for this.
@@ -27,7 +29,6 @@ import (
 const root = "../../../.."
 
 func TestPlanted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	m, err := load()
 	if err != nil {
 		t.Fatal(err)
@@ -82,10 +83,9 @@ func TestPlanted(t *testing.T) {
 // run runs one test of a package.
 func run(t *testing.T, in *pkg, test string, flags ...string) (passed bool, out string) {
 	t.Helper()
-	args := append([]string{"test", "-vet=off", "-failfast", "-timeout=10m", "-run=^" + test + "$"}, flags...)
+	args := append([]string{"test", "-tags=slow", "-vet=off", "-failfast", "-timeout=10m", "-run=^" + test + "$"}, flags...)
 	cmd := exec.CommandContext(t.Context(), "go", append(args, in.ImportPath)...)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), slowtest.Variable+"=slow") // a skipped test would catch nothing
 	data, err := cmd.CombinedOutput()
 	return err == nil, string(data)
 }

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package simulation_test
 
 import (
@@ -9,8 +11,6 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A history that doesn't end either fills the memory, or reaches its process's timeout. In both cases, the failure names its seed.
@@ -41,7 +41,6 @@ func lastPlayed(output []byte) (seed uint64, rest []byte) {
 }
 
 func TestHistoryThatFillsMemoryFailsWithItsSeed(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	_, err := playApart(t, requestedKind, []uint64{7, 8}, 24<<20)
 	if err == nil || !strings.Contains(err.Error(), "seed 7 did not end") || !strings.Contains(err.Error(), "24 MiB") {
 		t.Errorf("got %.300v, want the seed and the limit", err)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package simulation_test
 
 import (
@@ -9,11 +11,9 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSeedHasOneHistoryAloneAndAfterOthers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	if shuffled {
 		t.Skip("the race detector changes the order of goroutines")
 	}

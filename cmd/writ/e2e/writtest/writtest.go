@@ -20,7 +20,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Config is a minimal configuration. Its host is unreachable.
@@ -63,12 +62,6 @@ func Certificate(t testing.TB) (certFile, keyFile string) {
 	}
 	return File(t, "cert.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))),
 		File(t, "key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})))
-}
-
-// OtherPrograms skips a test that runs third-party programs at the quick level, which needs only Go.
-func OtherPrograms(t testing.TB) {
-	t.Helper()
-	slowtest.OnlyInCI(t)
 }
 
 // Run runs a command without the rest of the program. It returns the exit code and the combined

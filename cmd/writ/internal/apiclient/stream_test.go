@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package apiclient
 
 import (
@@ -28,7 +30,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -270,7 +271,6 @@ func TestStreamLatency(t *testing.T) {
 }
 
 func TestSlowFollowersBlockNothing(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, store := range stores(t) {
 		c := serveLedger(t, name, store)
 		slow, quick := gather(t, c, client.EventQuery{}), gather(t, c, client.EventQuery{})

@@ -1,11 +1,10 @@
+//go:build slow || long
+
 package config
 
 import (
-	"math"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 func TestLoadRejectsInvalidTracing(t *testing.T) {

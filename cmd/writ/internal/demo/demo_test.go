@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package demo
 
 import (
@@ -19,7 +21,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -41,7 +42,6 @@ func leavesNothing(t *testing.T) {
 
 // Each case causes damage behind the service's back, and names the claim that must fail.
 func TestDemoClaimsCanFail(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	leavesNothing(t)
 	const signed, redelivered, unsigned, refused, undone, reused, account = 0, 1, 2, 3, 7, 8, 9
 	cases := []struct {
@@ -131,7 +131,6 @@ func TestUntouchedHostIgnoresOnlyHousekeeping(t *testing.T) {
 
 // The claims get no more access to the ledger than any client of the service.
 func TestClaimsNeedValidToken(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	leavesNothing(t)
 	s := sceneUnsigned()
 	play := s.play
@@ -148,7 +147,6 @@ func TestClaimsNeedValidToken(t *testing.T) {
 
 // The demo's page offers that button for every guest in the recycle bin.
 func TestDestroyNowWorksInTheDemo(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	leavesNothing(t)
 	s := sceneUndone()
 	var now requested

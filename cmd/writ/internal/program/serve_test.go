@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package program
 
 import (
@@ -13,11 +15,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestServeExitsWithZeroIfStoppedWhileStarting(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 

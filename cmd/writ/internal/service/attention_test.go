@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -32,7 +34,6 @@ import (
 	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func entriesOf(t *testing.T, s *Service, kind attention.Kind) []attention.Entry {
@@ -194,7 +195,6 @@ func TestRouteAndMetricShowWhatNeedsAttention(t *testing.T) {
 }
 
 func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		got := make(chan string, 100)
 		topic := bubbletest.Serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

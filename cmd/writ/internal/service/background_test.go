@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/seal"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // unasked returns what the service knows without being asked, as its notices and metrics do.
@@ -169,7 +170,6 @@ func TestFullStorageWithWaitingGuestNeedsAttention(t *testing.T) {
 }
 
 func TestChecksKeepIdleServiceUnderItsLimit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newLoadSite(t, 4, "14d")
 	s.nodes = []string{"pve1", "pve2"}

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -10,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -27,7 +28,6 @@ func (s *binSite) createSuccessor(bridge string) {
 }
 
 func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	withDisks(t, "the successor comes during the wait", func(s *binSite) {
 		s.createVM("scsi0", "local-lvm:1", "net0", "virtio="+fixedMAC+",bridge=vnet1")
 		r := s.requestApproved(sitetest.Destroy105())
@@ -84,7 +84,6 @@ func TestDestroyThatDeletesSuccessorsAddressNeedsWarnedApprovers(t *testing.T) {
 
 // The request warns of the successor, but a standing order has no approvers who read that.
 func TestStandingOrderLeavesDestroyOfSuccessorsAddressToPeople(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newCISite(t, 3)
 	s.inBubble(t, func(t *testing.T) {

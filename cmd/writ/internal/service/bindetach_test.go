@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func (s *binSite) removeWorker() {
@@ -71,7 +72,6 @@ func (s *binSite) crashedDetach() {
 }
 
 func TestWaitGoesOnAfterDetach(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	withDisks(t, "a machine", func(s *binSite) {
 		s.removeWorker()
 		s.mustDetach(s.unlink)
@@ -152,7 +152,6 @@ func TestWaitGoesOnAfterDetach(t *testing.T) {
 }
 
 func TestOtherChangesDuringDetachStillCount(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	withDisks(t, "another option", func(s *binSite) {
 		s.removeWorker()
 		s.mustDetach(func() { s.call("PUT", onPVE1+"/config", "delete", "scsi1", "cores", "3") })

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const (
@@ -143,7 +144,6 @@ func (s *binSite) wantOnItsDay(stranded string) {
 }
 
 func TestRoundedSizesDontStrandGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, create := range map[string]func(*binSite){
 		"LVM-thin":     func(s *binSite) { s.createVM("scsi0", "local-lvm:0.01") },
 		"ZFS":          func(s *binSite) { s.createVM("scsi0", "local-zfs:0.01") },
@@ -169,7 +169,6 @@ func TestRoundedSizesDontStrandGuest(t *testing.T) {
 }
 
 func TestMovesOfDisksInBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const moved = "its disk local-lvm:vm-105-disk-0 was moved or removed"
 	for name, c := range map[string]struct {
 		path     string
@@ -233,7 +232,6 @@ func TestMigrationBeforeLaterDay(t *testing.T) {
 }
 
 func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const gib, replaced, resized = 1 << 30, "was replaced by a new one", "has another size"
 	replace := func(s *binSite, volid string) { s.setVolume("pve1", volid, gib, 0) }
 	for name, c := range map[string]struct {
@@ -344,7 +342,6 @@ func deletionOf(volid string) request.Spec {
 }
 
 func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	const zfs, rbd, gib = "local-zfs:vm-105-disk-0", "rbd:vm-105-disk-0", 1 << 30
 	free := func(s *binSite, node, volid string) {
 		storage, _, _ := strings.Cut(volid, ":")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const diskOf105 = "local-lvm:vm-105-disk-0"
@@ -43,7 +44,6 @@ func (s *binSite) keep(typ op.GuestType, vmid int) request.Request {
 }
 
 func TestGuestWaitsForItsStorageAndGoesWithinAMinute(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, cause := range []string{"is disabled", "is not active"} {
 		for _, away := range []time.Duration{31 * time.Second, 5 * time.Minute} {
 			withDisks(t, fmt.Sprint(cause, " for ", away), func(s *binSite) {
@@ -195,7 +195,6 @@ func withTool(t *testing.T, name string, destroyTakes time.Duration, test func(s
 }
 
 func TestTemplateFollowsItsLinkedClone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	keep := func(s *binSite) { s.keep(op.QEMU, 106) }
 	for name, c := range map[string]struct {
 		storage   string
@@ -262,7 +261,6 @@ func TestGuestsWhoseSurveysHangHoldNoOther(t *testing.T) {
 }
 
 func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		storages     [2]string
 		secondNode   string
@@ -295,7 +293,6 @@ func TestBinEmptiesOneGuestAtATimeOnEachStorage(t *testing.T) {
 }
 
 func TestStrandedGuestNamesWhatHasChanged(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for want, change := range map[string]map[string]string{
 		"tags went from lab, old to lab":      {"tags": "lab"},
 		"BC:24:11:00:00:09":                   {"net3": "virtio=BC:24:11:00:00:09,bridge=vmbr0"},

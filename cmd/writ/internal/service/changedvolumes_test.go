@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // meddled changes something between the survey of a target and the last look at it.
@@ -41,7 +42,6 @@ func (x meddled) Observe(ctx context.Context, a host.Attempt) (op.Observed, erro
 
 // In a large cluster, the survey is up to 30 s old when a request is sent.
 func TestVolumeChangedAfterSurveyStopsLaunch(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const disk, loose = "local-lvm:vm-107-disk-0", "local-lvm:vm-300-disk-0"
 	replace := func(r *proxmoxtest.ClassRig, volid string, size func(int64) int64) {

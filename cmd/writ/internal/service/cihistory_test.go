@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -34,7 +36,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // ciPerson removes the guests of a ciHistory in the host's page. A tool would have to wait an hour before it uses a VMID again.
@@ -216,7 +217,6 @@ func (s *countingStore) ReadStream(
 
 // This counts what BenchmarkCILoad/reused-vmid and ended-stays time.
 func TestEarlierStaysAddNoReads(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const few, many = 10, 40
 	store := &countingStore{Store: storetest.NewMemory(faultLedger)}

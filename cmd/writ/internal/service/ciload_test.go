@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -187,7 +189,6 @@ func (s *binSite) wantWaiting(guests int) {
 
 // This is BenchmarkCILoad/burst in simulated time, where only the host's calls take time.
 func TestRemovalsUnderStandingOrderKeepUpWithHost(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	t.Run("20 of 100", func(t *testing.T) { removeInSimulatedTime(t, 20, 100) })
 	t.Run("200 of 1000", func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -219,7 +221,6 @@ func (r *rsyslog) upTo(typ string, n int) (all []notice.Event) {
 
 // rsyslog is killed after an event, and away during the next.
 func TestWithRsyslog(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	w, r := servicetest.NewSite(t), newRsyslog(t)
 	upTo := w.Collect()
@@ -247,7 +248,6 @@ func TestWithRsyslog(t *testing.T) {
 
 // Here rsyslog demands a client certificate like syslog-ng, and reads only lines like Wazuh.
 func TestWithRsyslogByLinesAndCertificate(t *testing.T) {
-	writtest.OtherPrograms(t)
 	t.Parallel()
 	r := newRsyslog(t)
 	cert, key := writtest.Certificate(t)

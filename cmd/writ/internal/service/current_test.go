@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/attempts"
@@ -68,7 +69,6 @@ func (s stalledFeed) build(t *testing.T, p projections.Projection) (*projections
 }
 
 func TestCurrentViewEqualsRebuiltViewAtAnyLag(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	plan, store := agedPlan{periods: 1, workdays: 2, until: bubbletest.Start}, storetest.NewMemory(faultLedger)
 	h := newBinSite(t).newAgedHistory(plan)

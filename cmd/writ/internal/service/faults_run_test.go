@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -11,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A faultWay is one form of a fault, and everything that must follow.
@@ -49,7 +50,6 @@ type faultRow struct {
 
 // Each fault of a real cluster has the right record and answer.
 func TestClusterFaults(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	rows := slices.Concat(faultsOfNodes(), faultsOfReplies(), faultsOfTasks(), faultsOfGuests())
 	for _, row := range rows {

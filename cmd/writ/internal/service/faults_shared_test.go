@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -8,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // sharedToken removes the service user, so that one token sends all requests.
@@ -23,7 +24,6 @@ func heldUp(d time.Duration) func(*faultWorld) {
 
 // With a shared token, recovery can decide less.
 func TestClusterFaultsWithSharedToken(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	lost := func(w *faultWorld) { w.onDelete(cluster.Fault{Kind: cluster.FaultCut, After: true}) }
 	for _, way := range []faultWay{

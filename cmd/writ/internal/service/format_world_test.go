@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -30,7 +32,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func openLedger(t *testing.T, c *config.Config) *ledger.Ledger {
@@ -53,7 +54,6 @@ func typesOn(t *testing.T, store eventstore.Store) (types []string) {
 func isFrozen(typ string) bool { return slices.Contains(servicetest.FrozenRecords, typ) }
 
 func TestNextStartFinishesAnInterruptedRaise(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	steps := []string{op.TypeTookOver, feature.TypeUsed, op.TypeNewerWritRequired, op.TypeTookOver}
 	for done := 1; done <= len(steps); done++ {
 		t.Run(fmt.Sprint("after step ", done), func(t *testing.T) {
@@ -217,7 +217,6 @@ func callChangingRoutes(t *testing.T, s *service.Service, nonces []string) {
 
 // TestFrozenRecordsKeepTheirMembers in e2e/commands is the other half of this test.
 func TestStandbyOnlyWritesFrozenRecords(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, second := newLeader(t)
 		nonces := append(w.FillLedger(), string(servicetest.NewNonce()))

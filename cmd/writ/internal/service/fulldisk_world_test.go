@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -23,7 +25,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -102,7 +103,6 @@ func TestViewsEqualRebuildAfterFullDisk(t *testing.T) {
 }
 
 func TestReadCurrentMissesNoEventWhileViewsReopen(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		w := servicetest.NewRecyclingWorld(t)
 		w.FillLedger()
@@ -133,7 +133,6 @@ func TestReadCurrentMissesNoEventWhileViewsReopen(t *testing.T) {
 }
 
 func TestViewsWaitForRoomBeforeTheyReopen(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		w := servicetest.NewWorld(t)
 		haltViews(w, disk)
@@ -157,7 +156,6 @@ func TestViewsWaitForRoomBeforeTheyReopen(t *testing.T) {
 }
 
 func TestDeletionsMayUseHalfOfTheReserve(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		w := servicetest.NewRecyclingWorld(t)
 		desk, alice := w.Service.Desk, request.Caller{Name: "alice"}
@@ -206,7 +204,6 @@ func TestDeletionsMayUseHalfOfTheReserve(t *testing.T) {
 }
 
 func TestHeldGuestMovesOnWithinAMinuteOfRoom(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
 		w := servicetest.NewRecyclingWorld(t)
 		spec := request.Spec{Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 911}}}, Reason: "old"}

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -184,7 +186,6 @@ func (s *binSite) click(gateway http.Handler, vmid int) (first, all int) {
 }
 
 func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, c := range []struct {
 		targets, guests int

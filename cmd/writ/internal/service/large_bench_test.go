@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -40,7 +42,7 @@ var (
 // BenchmarkLargeLedger runs the built program on aged ledgers, and measures what must not grow with them, or not faster than they do.
 // It reports processor time, and each figure's ratio to that of the smallest ledger. It needs Linux.
 //
-//	go test ./cmd/writ/internal/service -run '^$' -bench LargeLedger -benchtime 1x -timeout 2h -ops 100000
+//	go test -tags slow ./cmd/writ/internal/service -run '^$' -bench LargeLedger -benchtime 1x -timeout 2h -ops 100000
 func BenchmarkLargeLedger(b *testing.B) {
 	dir, r := cmp.Or(*largeDir, b.TempDir()), &largeRun{whole: b, program: buildProgram(b), smallest: make(map[string]float64)}
 	for _, ops := range largeSizes(*largeOps) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -11,13 +13,11 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
 
 func TestOrdinaryDaysDoNotFloodTheReport(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	dir := filepath.Join(t.TempDir(), "site")
 	fillLedger(t, dir, agedPlan{periods: 3, workdays: 2, until: time.Now()})
 	store, err := pebblestore.Open(filepath.Join(dir, config.LedgerFolder), pebblestore.Options{})

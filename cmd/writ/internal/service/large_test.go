@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -28,7 +30,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/audit"
 )
@@ -183,7 +184,6 @@ func costsAfter(t *testing.T, periods int) map[string][3]int64 {
 
 // This counts what BenchmarkLargeLedger times.
 func TestQuestionsCostNoMoreOnAnOlderLedger(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	young, old := costsAfter(t, 10), costsAfter(t, 20)
 	for _, path := range everydayQuestions(12) {
 		t.Logf("%s: %v, then %v", path, young[path], old[path])
@@ -199,7 +199,6 @@ func TestQuestionsCostNoMoreOnAnOlderLedger(t *testing.T) {
 }
 
 func TestOldStandingOrdersAreSkippedButStillCountAgainstLongLimits(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const periods, usesEach = 12, 30
 	plan, store := agedPlan{periods: periods, workdays: 2, until: bubbletest.Start}, storetest.NewMemory(faultLedger)

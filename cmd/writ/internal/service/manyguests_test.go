@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -15,12 +17,10 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // In a large cluster with slow nodes, reading every guest takes longer than a check of the target is valid.
 func TestConcurrentDestroysInLargeSlowCluster(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const guests, images, atOnce = 2000, 1000, 16
 	synctest.Test(t, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func wantMetrics(t *testing.T, s *service.Service, want map[string]float64) {
@@ -23,7 +24,6 @@ func wantMetrics(t *testing.T, s *service.Service, want map[string]float64) {
 }
 
 func TestMetricsShowRequestsAndRecycleBin(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewRecyclingWorld(t)
 		wantMetrics(t, w.Service, map[string]float64{`writ_requests_open{state="needs-approval"}`: 0, `writ_bin_guests{state="waiting"}`: 0})

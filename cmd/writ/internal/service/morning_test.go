@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // An inbox keeps the titles of its notices.
@@ -45,7 +46,6 @@ func (s *binSite) notify(to ...notice.Recipient) (stop func()) {
 }
 
 func TestNightOfRemovalsSendsTwoNoticesAndAsksForNoApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const guests = 11
 	s := newCISite(t, guests+1)
@@ -90,7 +90,6 @@ func TestNightOfRemovalsSendsTwoNoticesAndAsksForNoApproval(t *testing.T) {
 }
 
 func TestRemoveSendsPersonOneNotice(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newCISite(t, 12)
 	s.inBubble(t, func(t *testing.T) {

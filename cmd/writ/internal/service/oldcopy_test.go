@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The host drops the token of a destroy from the recycle bin long before its writ expires. These tests simulate the worst case for that.
@@ -47,7 +48,6 @@ func (s *binSite) wantHaltedWithGuest() {
 
 // The machine goes on after each of the destroy's calls in turn, with its clock still in the past.
 func TestResetMachineWithOldClockDoesNotRepeatDestroy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for calls, wasReset := int64(1), true; wasReset; calls++ {
 		wasReset = false
@@ -96,7 +96,6 @@ func TestResetMachineWithRightClockDoesNotRepeatDestroy(t *testing.T) {
 }
 
 func TestTokenOfDestroyFromRecycleBinStaysUntilLaterOpHasOne(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newCISite(t, 3)
 	s.inBubble(t, func(t *testing.T) {

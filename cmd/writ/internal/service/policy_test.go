@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -11,11 +13,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/attention"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestTakeoverKeepsChangeOfAnotherInstance(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, first, second := servicetest.NewReplicas(t)
 		const without = "version: 1\nroles: {}\npeople:\n" +

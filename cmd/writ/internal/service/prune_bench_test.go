@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const prunePath = "/nodes/pve1/storage/pbs/prunebackups?prune-backups=keep-last%3D1&type=qemu&vmid=100"
@@ -149,7 +150,6 @@ func (c *streamCounter) ReadStream(ctx context.Context, id eventstore.StreamID, 
 }
 
 func TestObjectionsReadNoOtherRequestOfPrune(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s, counter := newPruneSite(t), new(streamCounter)
 	s.wrap = func(store eventstore.Store) eventstore.Store {
 		counter.Store = store

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -30,7 +32,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -114,7 +115,6 @@ func readRoutes(w *servicetest.World, nonce string) []string {
 }
 
 func TestBuildOnlyHoldsUpWhatNeedsItsView(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	removalsNeed := []string{"attempts", "guests", "recoveryqueue", "requests", "status"}
 	for _, view := range service.ViewNames {
 		t.Run(view, func(t *testing.T) {
@@ -199,7 +199,6 @@ func TestListsSayWhatTheyLack(t *testing.T) {
 }
 
 func TestFilterByNameFindsTheApprovalsOfAllItsGuests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		const guests = 12 // more than the stories that a list reads
 		w := servicetest.NewWorld(t)
@@ -384,7 +383,6 @@ func TestKeepCancelsOpenRequestWhileStatusIsBuilt(t *testing.T) {
 }
 
 func TestKeepWaitsTenSecondsForTheOpenRequests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for build, declines := range map[time.Duration]bool{8 * time.Second: true, time.Minute: false} {
 		bubbletest.Run(t, func(t *testing.T) {
 			w := servicetest.NewWorld(t)

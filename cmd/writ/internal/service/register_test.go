@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/attempts"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -31,7 +32,6 @@ import (
 var benignOps = flag.Int("benign", 40, "ops in TestUnsignedOpsLeaveOneToken; 10000 take ten minutes")
 
 func TestUnsignedOpsLeaveOneToken(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		sleep(time.Until(time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)))
@@ -69,7 +69,6 @@ func TestUnsignedOpsLeaveOneToken(t *testing.T) {
 // Older releases left their tokens on the host. If they fill user.cfg, the service removes them and soon
 // launches again.
 func TestTokensOfOlderReleaseAreRemoved(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		sleep(time.Until(time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)))

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // quickDestroy is how long a real node took to destroy a guest with a small disk.
@@ -183,7 +184,6 @@ func TestEachWriteOfRemovalFollowsFreshReads(t *testing.T) {
 }
 
 func TestChangeAfterHandedOnLookSparesTheGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, change := range map[string]func(*pvesim.Sim){
 		"renamed": func(s *pvesim.Sim) { s.EditGuest(firstInBin, map[string]string{"name": "database"}) },

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -12,12 +14,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The standby's changes wait for a while, because it may be about to lead.
 func TestNextLeaderSendsCollectorsWhatIsMissing(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, first, second := servicetest.NewReplicas(t)
 		upTo := w.Collect()

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -22,7 +24,7 @@ var searchProgram = flag.String("program", "", "the program that BenchmarkSearch
 // BenchmarkSearch measures the first page of searches in one aged ledger. Its gateway has recorded one change for every five ops.
 // With -ledger, later runs reuse the ledger and its views. It needs Linux.
 //
-//	go test ./cmd/writ/internal/service -run '^$' -bench Search -benchtime 10x -timeout 1h -ops 50000
+//	go test -tags slow ./cmd/writ/internal/service -run '^$' -bench Search -benchtime 10x -timeout 1h -ops 50000
 func BenchmarkSearch(b *testing.B) {
 	program := *searchProgram
 	if program == "" {

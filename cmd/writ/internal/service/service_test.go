@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/porttest"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -51,7 +52,6 @@ func startUnready(t *testing.T, c *config.Config) (*Service, error) {
 }
 
 func TestFailedStartReleasesEverything(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -36,7 +38,6 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -168,7 +169,6 @@ func firstDifference(ofLeader, ofStandby string) string {
 const storyTries = 200
 
 func TestStandbyAnswersEveryGETAsTheLeader(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w, standby := newLeaderAndStandby(t)
 		nonces := w.FillLedger()

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -17,7 +19,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -91,7 +92,6 @@ func TestSubscribersAddNoReadsToAnOp(t *testing.T) {
 }
 
 func TestFromNowBeginsAtEndOfEitherStore(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for store, newWorld := range map[string]func(*testing.T, ...string) *servicetest.World{
 		"embedded": servicetest.NewWorld,
 		"database": func(t *testing.T, _ ...string) *servicetest.World {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service_test
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func editPolicy(w *servicetest.World, from, to string) {
@@ -34,7 +35,6 @@ func wantListed(w *servicetest.World, kind attention.Kind, text string) {
 }
 
 func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	hide := func(token, secret string) func(*servicetest.World) {
 		return func(w *servicetest.World) {
 			sitetest.NoError(w.T, w.Conf.ChangeGatewayClients(func(f *config.GatewayClients) error {
@@ -68,7 +68,6 @@ func TestStatusListsToolsThatCannotRemoveGuests(t *testing.T) {
 }
 
 func TestStatusChecksToolsWithStandingOrders(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	demote := func(w *servicetest.World) { w.Sim.Grant("/", "terraform@pve", "NoAccess", true) }
 	allow := func(w *servicetest.World) {
 		w.Allow(signedop.On{VMIDs: []string{"911"}}, signedop.Only{}, 1, op.GuestDestroy)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package service
 
 import (
@@ -14,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -84,7 +85,6 @@ func (s *binSite) afterItsDay(r request.Request, vmid int) (now request.Request,
 }
 
 func TestWaitingGuestSurvivesItsFirstUID(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	// Each story returns the request. It upgrades the host and writes to the guest before or after that.
 	stories := map[string]func(s *binSite, order func() request.Request) request.Request{
@@ -129,7 +129,6 @@ func TestChangeThatComesWithFirstUIDStrandsGuest(t *testing.T) {
 }
 
 func TestWaitingContainerIsOnlyStrandedIfItsVariablesChange(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, after := range map[string]string{"untouched": "KEY=hunter2", "changed": "KEY=hunter3"} {
 		t.Run(name, func(t *testing.T) {
@@ -174,7 +173,6 @@ func TestRecreatedContainerIsNotTheOneThatWaits(t *testing.T) {
 }
 
 func TestDestroyEndsIfHostForbidsTheFreeVMID(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, rule := range []string{"enforce=1,unique=1", "enforce=1,lower=5000", "enforce=1,upper=200"} {
 		t.Run(rule, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package writfile
 
 import (
@@ -13,12 +15,10 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The key may have been encrypted with the file's exact bytes.
 func TestPassphraseFileInAnyEncoding(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, bytes := range []string{"\xe4\xf6\xfc\n", "\ufeffword\n", "word \n", "\x01\xff\x80"} {
 		_, private, err := ed25519.GenerateKey(nil)
 		if err != nil {

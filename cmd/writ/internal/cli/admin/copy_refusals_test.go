@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package admin
 
 import (
@@ -13,11 +15,9 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestCopyRefusesHalfOfAbandonedMove(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, abandon := range map[string]func(*move){
 		"with all events": (*move).runUntilClosing,
 		"without events": func(m *move) {
@@ -45,7 +45,6 @@ func TestCopyRefusesHalfOfAbandonedMove(t *testing.T) {
 }
 
 func TestCopyStopsIfRivalMoveClosesSource(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for rival, want := range map[string]string{"esdb-other": "has moved to a database", ledger.EmbeddedName: "another move has closed"} {
 		t.Run(rival, func(t *testing.T) {
 			m := newMove(t, targetKind{})

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package doctor
 
 import (
@@ -13,7 +15,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/internal/porttest"
 )
 
 func newDoctor(t *testing.T, keys string) *doctor {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package ops
 
 import (
@@ -8,11 +10,9 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestAuditWhyTakesAGuest(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := servicetest.NewRecyclingWorld(t)
 	nonces := w.FillLedger()
 	w.Sim.PowerGuest(204, false)
@@ -43,7 +43,6 @@ func TestAuditWhyTakesAGuest(t *testing.T) {
 }
 
 func TestReportCountsWaitingGuestsAndNamesMissingChanges(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := servicetest.NewRecyclingWorld(t)
 	w.FillLedger()
 	w.Remove(911)

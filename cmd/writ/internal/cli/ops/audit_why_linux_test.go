@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package ops
 
 import (
@@ -9,11 +11,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestAuditWhyExplainsAGuestsOrderInOnePass(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	w := servicetest.NewRecyclingWorld(t)
 	w.FillLedger()
 	export := filepath.Join(t.TempDir(), "export")

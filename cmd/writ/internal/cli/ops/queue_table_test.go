@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package ops
 
 import (
@@ -106,7 +108,6 @@ var sampleOfTable = []string{
 }
 
 func TestQueueAcceptsExactlyTheOfferedAnswers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, class := range []op.Class{op.GuestDestroy, op.RestoreOverwrite, op.StorageWipe, op.BackupDelete, op.SnapshotRollback, op.GuestStop} {
 		for _, trouble := range troubles {
 			for _, answer := range job.Effects() {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package rehearse
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const restored = "passed passed passed passed passed"
@@ -28,7 +29,6 @@ func withBackups(storage string) []string {
 // onBackupServer runs a test in a world with the VMIDs 500 to 519, and with a backup server that keeps one backup of each.
 func onBackupServer(t *testing.T, test func(*testing.T, *servicetest.World)) {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.3", map[string]string{"next-id": "lower=500,upper=520,enforce=1"})

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package rehearse
 
 import (
@@ -12,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // interruptAt runs a rehearsal that ends when the host gets its nth change of a guest, from the command or the service. The
@@ -49,7 +50,6 @@ func interruptAtApproval(w *servicetest.World, n int, args ...string) {
 }
 
 func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	interruptions := map[string]func(*servicetest.World){
 		"first approval":  func(w *servicetest.World) { interruptAtApproval(w, 1, "--storage", "local-zfs") },
 		"second approval": func(w *servicetest.World) { interruptAtApproval(w, 2, "--storage", "local-zfs") },
@@ -107,7 +107,6 @@ func wantUntouched(w *servicetest.World, before pvesim.Guest) {
 }
 
 func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, prepare := range map[string]func(w *servicetest.World, own pvesim.Guest) (other pvesim.Guest){
 		"a clone": func(w *servicetest.World, own pvesim.Guest) pvesim.Guest { return addCopy(w, own, own.VMID+1) },
 		"a restored copy": func(w *servicetest.World, own pvesim.Guest) pvesim.Guest {
@@ -145,7 +144,6 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 
 // Each case replaces the test guest at the worst moment: after the command has checked it, and before the next call arrives.
 func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	serviceReadsGuest := func(r *http.Request, _ pvesim.Guest) bool {
 		return !byAdministrator(r) && strings.Contains(r.URL.Path, "/qemu/")
 	}
@@ -191,7 +189,6 @@ func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
 }
 
 func TestGuestThatTakesTheNumberSurvivesAnApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for i, s := range []step{stepRollback, stepDestroy} {
 		t.Run(string(s), func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package rehearse
 
 import (
@@ -23,12 +25,10 @@ import (
 	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
 func TestRehearsalPassesOnLVMThinAndZFS(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, release := range []string{"9.2", "9.3"} {
 		t.Run(release, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -99,7 +99,6 @@ func wantLossesOnlyByService(t *testing.T, w *servicetest.World, guests int) {
 }
 
 func TestRehearsalObeysNextIDAndTokenPolicy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.3", map[string]string{
 			"next-id": "lower=500,upper=503,enforce=1,unique=1", "token-policy": "require-privilege-separation=1,max-lifetime=86400",
@@ -116,7 +115,6 @@ func TestRehearsalObeysNextIDAndTokenPolicy(t *testing.T) {
 
 // Each case undoes a step's effect on the host after the service has reported success, when the command looks at the host.
 func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	edit := func(key, value string) func(*pvesim.Sim, pvesim.Guest) {
 		return func(sim *pvesim.Sim, g pvesim.Guest) { sim.EditGuest(g.VMID, map[string]string{key: value}) }
 	}
@@ -187,7 +185,6 @@ func TestRehearsalFailsIfAnEffectIsMissing(t *testing.T) {
 }
 
 func TestFailedTaskIsReportedWithoutTheHostsWords(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
 		const words = "storage local-lvm on pve1 is on fire"
@@ -204,7 +201,6 @@ func TestFailedTaskIsReportedWithoutTheHostsWords(t *testing.T) {
 }
 
 func TestRollbackNeedsAChangeToUndo(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		answer cluster.Fault
 		code   int
@@ -247,7 +243,6 @@ func editRules(doc *gate.PolicyDocument, change func(r *gate.Rule)) {
 }
 
 func TestStepsFollowThePolicy(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		change    func(doc *gate.PolicyDocument)
 		code      int
@@ -301,7 +296,6 @@ func TestStepsFollowThePolicy(t *testing.T) {
 }
 
 func TestRehearsalUsesThePoolThatThePolicyGrants(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
 		w.Sim.AddPool("test", "")
@@ -314,7 +308,6 @@ func TestRehearsalUsesThePoolThatThePolicyGrants(t *testing.T) {
 
 // This is the policy after writ invite ben --second-person yes: only alice may approve emptying the recycle bin.
 func TestRehearsalWithASecondPerson(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
 		runWrit(w, "keygen", "--out", w.Path("ben"), "--person", "ben", "--no-passphrase")
@@ -341,7 +334,6 @@ func TestRehearsalWithASecondPerson(t *testing.T) {
 }
 
 func TestNothingIsLostWithoutApproval(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for why, c := range map[string]struct {
 		wait    string
 		decline bool
@@ -398,7 +390,6 @@ func TestRehearsalMakesNothingIfItCannotBegin(t *testing.T) {
 }
 
 func TestNewReleaseIsAnnouncedOnceAndSuggestsARehearsal(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.2", nil)
 		notices := make(chan string, 100)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package rehearse
 
 import (
@@ -12,11 +14,9 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestRehearsalRollsARunningMachineBack(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		fault cluster.Fault
 		code  int
@@ -55,7 +55,6 @@ func TestRehearsalRollsARunningMachineBack(t *testing.T) {
 }
 
 func TestRootsTokenOnlySkipsWhatTheHostForbids(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for release, row := range map[string]string{"9.2": allPassed, "9.3": "passed passed passed skipped skipped passed"} {
 		t.Run(release, func(t *testing.T) {
 			bubbletest.Run(t, func(t *testing.T) {
@@ -114,7 +113,6 @@ func TestRehearsalBacksUpAtAFullRetention(t *testing.T) {
 }
 
 func TestRehearsalRunsItsOwnTasksOneAtATime(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		w := newWorld(t, "9.3", nil)
 		for _, typ := range []string{"qmcreate", "vzcreate", "qmsnapshot", "vzsnapshot", "qmstart"} {

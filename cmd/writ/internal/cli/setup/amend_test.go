@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -7,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const fourEyes = "holders: [alice]\nquorum: 1\nmax_lifetime: 1h\nallow: [{classes: [backup-delete], on: {storages: [local]}}]"
@@ -29,7 +30,6 @@ func TestCompletingPolicyGrantsNothingThatIsGuarded(t *testing.T) {
 }
 
 func TestSetupNeedsPasswordOnlyToChangeHost(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "", "--yes")

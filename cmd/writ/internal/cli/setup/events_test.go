@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -13,7 +15,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // eventsConnection runs setup, and returns the connection string that it prints.
@@ -28,7 +29,6 @@ func eventsConnection(s *servicetest.World, flags ...string) *url.URL {
 }
 
 func TestEventsKeepPasswordAndCertificate(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	s := newSite(t)
 	cert := newCertificate(t, s.Path("page"), inDays(90), "writ.example.org")
 	first := eventsConnection(s, append(ownPorts(t), "--certificate", cert, "--events", "yes")...)
@@ -80,7 +80,6 @@ func TestEventsLeaveOwnSettingsAlone(t *testing.T) {
 }
 
 func TestSealsUseMailAccountOfNotices(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	server, mail := writtest.MailServer(t)
 	s := newSite(t)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -10,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSetupRejectsWrongFlagsBeforeItWrites(t *testing.T) {
@@ -64,7 +65,6 @@ func TestSetupRejectsWrongFlagsBeforeItWrites(t *testing.T) {
 }
 
 func TestSecondSetupNamesFlagsThatItIgnores(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "All is set up.", "--yes", "--vmids", "100-199", "--within", "qemu/100")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -112,7 +114,6 @@ func wantCopyExpiry(s *servicetest.World, want time.Time) {
 }
 
 func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "All is set up.", "--yes")
@@ -222,7 +223,6 @@ esac
 }
 
 func TestSetupKeepsNameOfPasskeys(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "", "--yes", "--certificate", "https://writ.example.org")
@@ -247,7 +247,6 @@ func TestSetupKeepsNameOfPasskeys(t *testing.T) {
 }
 
 func TestSetupSendsTestNotice(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	got := make(chan string, 3)
 	ntfy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -22,7 +24,6 @@ import (
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Package e2e/interrupts interrupts setup after each step. These tests cover the layouts that it can't reach.
@@ -87,7 +88,6 @@ func TestSetupFindsItsLedgerInDatabase(t *testing.T) {
 }
 
 func TestSetupRecoversPublicHalfOfItsKey(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	public, private, err := ed25519.GenerateKey(nil)
 	must(t, err)
 	want, err := writfile.PublicLine(public, "alice")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -16,7 +18,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A localRelay stands for 127.0.0.1, which leads to the node that this machine is.
@@ -35,7 +36,6 @@ var nodeIPs = map[string]string{"pve1": "127.0.0.1", "pve2": "127.0.0.2"}
 // setUpOnNode runs setup on node pve1, and makes a backup. Its tests can't run in parallel.
 func setUpOnNode(t *testing.T, nodes []string, flags ...string) (*servicetest.World, *localRelay) {
 	t.Helper()
-	slowtest.OnlyInCI(t)
 	s, local := newSiteWithNodes(t, "127.0.0.1:0,127.0.0.2", nodes...), new(localRelay)
 	_, local.port, _ = net.SplitHostPort(hosttrust.AddressOf(s.Host))
 	var err error

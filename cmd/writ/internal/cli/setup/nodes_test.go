@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -5,11 +7,9 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSetupRestartsServiceForAddedNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSiteWithNodes(t, "127.0.0.1:0,127.0.0.2", "pve1", "pve2")
 	s.Setup.Args = append(s.Setup.Args, "--url", s.Host, "--fingerprint", s.Cluster.Fingerprints["pve1"], "--yes", "--recycle-bin", "14d")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -21,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pagecert"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func editFile(s *servicetest.World, name, old, replacement string) {
@@ -73,7 +74,6 @@ func wantWipeRights(s *servicetest.World, want bool) {
 }
 
 func TestSetupGrantsWipeRightsOnlyWithFlag(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "", "--yes", "--recycle-bin", "14d")
@@ -103,7 +103,6 @@ func TestSetupRejectsUnconfirmedCertificateOfHost(t *testing.T) {
 }
 
 func TestSetupKeepsHandEditedFiles(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	wantSetup(s, 0, "", "--yes", "--recycle-bin", "14d")

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -30,7 +32,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // playStockNode gives this machine the files of a new node, with root as the user. It returns the address under which
@@ -143,7 +144,6 @@ func asOnNode(s *servicetest.World) []string {
 }
 
 func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	playStockNode(t)
 	typed := pressEnter(t, asOnNode(newSite(t)), "d", "1", "5", "7")
 	got := regexp.MustCompile(`(?m)^\w+ \w+|^Certificate \[own\]`).FindAllString(strings.Join(typed.questions, "\n"), -1)
@@ -164,7 +164,6 @@ func TestSummaryShowsDetailsAndKeepsOtherAnswers(t *testing.T) {
 
 // Without systemd, a signature is what makes setup start the service.
 func TestLaterStartOnStockNodeHasNoWarning(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	playStockNode(t)
 	s := newSite(t)
 	pressEnter(t, asOnNode(s))
@@ -175,7 +174,6 @@ func TestLaterStartOnStockNodeHasNoWarning(t *testing.T) {
 }
 
 func TestPressingEnterOnStockNode(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	host, s := playStockNode(t), newSite(t)
 	typed := pressEnter(t, asOnNode(s))
 	screen := typed.String()
@@ -244,7 +242,6 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 }
 
 func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	playStockNode(t)
 	s := newSite(t)
 	s.Setup.Args = without(s.Setup.Args, "--key")

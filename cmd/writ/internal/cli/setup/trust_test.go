@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -20,7 +22,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/localenv"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newRenewing runs setup, and starts the service. first, if set, replaces the first node's certificate before that.
@@ -153,7 +154,6 @@ func TestServiceFollowsClusterAuthority(t *testing.T) {
 }
 
 func TestServiceFollowsPublicCertificateForRecordedName(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, new(public("shop.example.org", "pve1.example.org")), "pve1")
 	renewNode(r, "pve1", public("pve1.example.org"))
@@ -171,7 +171,6 @@ func TestServiceFollowsPublicCertificateForRecordedName(t *testing.T) {
 }
 
 func TestTrustAcceptsOnlyComparedCertificate(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
 	first := renewNode(r, "pve1", selfSigned) // the node lists it, but only over the connection that is in doubt
@@ -199,7 +198,6 @@ func TestTrustAcceptsOnlyComparedCertificate(t *testing.T) {
 }
 
 func TestTrustedNodeVouchesForAnother(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1", "pve2")
 	renewNode(r, "pve1", stranger)
@@ -215,7 +213,6 @@ func TestTrustedNodeVouchesForAnother(t *testing.T) {
 }
 
 func TestUntrustedNodesDoNotVouchForEachOther(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1", "pve2")
 	r.Stop() // so that no node vouches between the two renewals
@@ -234,7 +231,6 @@ func TestUntrustedNodesDoNotVouchForEachOther(t *testing.T) {
 }
 
 func TestFilesOfThisNodeVouch(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	r := newRenewing(t, nil, "pve1")
 	defer func(folder string) { localenv.NodeFolder = folder }(localenv.NodeFolder)
 	localenv.NodeFolder = t.TempDir()
@@ -262,7 +258,6 @@ func TestTimerRejectsTrustFileThatServiceCanChange(t *testing.T) {
 }
 
 func TestFingerprintsKeepTheirMeaning(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
 	pinCertificate(r, r.Cluster.Fingerprints["pve1"])
@@ -293,7 +288,6 @@ func TestFingerprintsKeepTheirMeaning(t *testing.T) {
 }
 
 func TestDamagedTrustFileTrustsNothing(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	t.Parallel()
 	r := newRenewing(t, nil, "pve1")
 	must(t, os.WriteFile(r.Path(hosttrust.FileName), []byte("nodes: {"), 0o600))

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package setup
 
 import (
@@ -15,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // serviceWithSilentHost records keeps, but never removes a mark. So it only answers a keep whose caller doesn't wait for that.
@@ -36,7 +37,6 @@ func serviceWithSilentHost(recorded *atomic.Int64) http.HandlerFunc {
 }
 
 func TestUndoRecordsEveryKeepWhileHostIsSilent(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	bubbletest.Run(t, func(t *testing.T) {
 		guests := make([]requests.RecycledGuest, 40)
 		for i := range guests {

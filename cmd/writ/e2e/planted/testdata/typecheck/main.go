@@ -1,5 +1,5 @@
 // Typecheck prints the first type error in one changed file of a package. It reads a change as JSON from standard input.
-// It is a program of its own so that the quick tests don't compile go/types.
+// It is a program of its own so that the tests only compile go/types if they run it.
 package main
 
 import (
