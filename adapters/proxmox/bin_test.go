@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const setAside = op.Nonce("1f2e3d4c5b6a79880716253443526170")
@@ -206,6 +207,7 @@ func TestRecycleBinTouchesOnlyItsGuest(t *testing.T) {
 
 // The answer gets lost, and the host may have carried out the request or not. Afterwards a late copy changes nothing.
 func TestLostAnswerAboutRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		lostAnswers(t, kind, "")
 		t.Run("full notes", func(t *testing.T) { lostAnswers(t, kind, fullNotes) })

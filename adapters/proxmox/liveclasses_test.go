@@ -183,6 +183,7 @@ func TestLiveKilledWorkers(t *testing.T) {
 // After the launch, the guest is destroyed and another gets its VMID, which must never be mistaken for it. Only the attempt's
 // own token proves that the task was on the announced guest.
 func TestLiveReusedVMID(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for name, again := range map[string]bool{"destroyed": false, "destroyed, and the VMID used again": true} {
 		for _, told := range []bool{true, false} {

@@ -98,6 +98,8 @@ func (x *planner) describeForErasure(b *backup, e retention.Erasure) bool {
 		addNote(&b.PlanItem, "may be of the present guest, "+describeGuest(x.seen)+", which can't be told from the destroyed one")
 	case !e.Precedes(b.PlanItem):
 		addNote(&b.PlanItem, "has the destroyed guest's identity, but isn't dated before the destroy")
+	case e.MayBePredecessors(b.PlanItem):
+		addNote(&b.PlanItem, "has the destroyed guest's identity, but is older than an earlier destroy of this VMID")
 	default:
 		addNote(&b.PlanItem, "of the destroyed guest ("+marks+")")
 		return true

@@ -11,6 +11,7 @@ import (
 type Erasure struct {
 	Guest       op.Identity // as it was read right before its destroy
 	DestroyedAt time.Time   // when that was launched
+	FreedAt     time.Time   // when writ had destroyed the VMID's previous guest; zero if that isn't on record
 }
 
 // Owner says whether the guest inside a backup is the destroyed one, and which values show that.
@@ -39,6 +40,12 @@ func compareOwners(before, now op.Identity) (op.GuestVerdict, string) {
 // Precedes reports whether a backup is dated before the destroy. A later one with the same identity is of a restored or copied guest.
 func (e Erasure) Precedes(backup op.PlanItem) bool {
 	return backup.Time > 0 && time.Unix(backup.Time, 0).Before(e.DestroyedAt)
+}
+
+// MayBePredecessors reports whether a backup is dated before the destroy of the VMID's previous guest. Its identity then proves nothing:
+// without a uid, the next customer's container can have the same name and MAC address.
+func (e Erasure) MayBePredecessors(backup op.PlanItem) bool {
+	return time.Unix(backup.Time, 0).Before(e.FreedAt)
 }
 
 // ErasureList has the backups under the VMID of a destroyed guest.

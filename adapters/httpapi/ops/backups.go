@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/retention"
+	"github.com/writ-pve/writ/projections/status"
 )
 
 // GuestBackups has the backups under one VMID.
@@ -126,7 +128,12 @@ func (a *api) listErasure(ctx context.Context, id string) (*backupsOutput, error
 	}
 	if !o.Applied() || o.Started.Class != op.GuestDestroy {
 		return nil, route.NewProblem(http.StatusConflict, reasonNotDestroyed, fmt.Sprintf("order %s hasn't destroyed a guest: "+
-			"wait until its outcome is succeeded, or name the order that has replaced it", n.Short()))
+			"name the order whose outcome is succeeded, or wait until this one's is", n.Short()))
+	}
+
+	erasure := retention.Erasure{Guest: o.Launching.Observed.Identity(), DestroyedAt: o.Launching.At}
+	if erasure.FreedAt, err = a.previousDestroy(ctx, erasure.Guest.VMID, &o); err != nil {
+		return nil, a.Fault(ctx, "list the earlier destroys", err)
 	}
 
 	ctx, end, busy := a.beginPlan(ctx)
@@ -135,7 +142,6 @@ func (a *api) listErasure(ctx context.Context, id string) (*backupsOutput, error
 	}
 	defer end()
 
-	erasure := retention.Erasure{Guest: o.Launching.Observed.Identity(), DestroyedAt: o.Launching.At}
 	found, err := a.ListErasure(ctx, erasure)
 	if err != nil {
 		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't list the backups: "+route.Clip(err.Error()))
@@ -144,4 +150,21 @@ func (a *api) listErasure(ctx context.Context, id string) (*backupsOutput, error
 	guest := guestBackupsOf(erasure.Guest.VMID, found.Own)
 	guest.Others = planItems(found.Others)
 	return &backupsOutput{Body: BackupList{Guests: []GuestBackups{guest}}}, nil
+}
+
+// previousDestroy returns when the last destroy of a VMID before an op has succeeded; zero if none has.
+func (a *api) previousDestroy(ctx context.Context, vmid int, o *op.Op) (last time.Time, _ error) {
+	if a.Status == nil {
+		return last, errors.New("this service has no list of operations")
+	}
+
+	page, err := a.Status.List(ctx, status.Query{
+		VMID: vmid, Class: op.GuestDestroy, States: []status.State{status.Succeeded}, Until: o.Launching.At, Current: true, Limit: status.MaxLimit,
+	})
+	for _, earlier := range page.Ops {
+		if earlier.Nonce != o.Nonce && earlier.Since.Before(o.Launching.At) && earlier.Since.After(last) {
+			last = earlier.Since
+		}
+	}
+	return last, err
 }

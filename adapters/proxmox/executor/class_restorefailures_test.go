@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 type driveSettings = map[string]string
@@ -77,6 +78,7 @@ func (c drivesCase) prepare(t *testing.T) (*proxmoxtest.ClassRig, op.Intent) {
 
 // The test sends each restore despite its obstacles, to compare them with what the host does.
 func TestRestoreIsRefusedExactlyIfItsDrivesMakeItFail(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	lun := driveSettings{"scsi5": "san:0.0.1.scsi-36001,size=1G"}
 	inIDE := driveSettings{"ide2": cloudInitDrive}
 	inSCSI := driveSettings{"scsi5": cloudInitDrive}

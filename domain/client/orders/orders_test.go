@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -436,6 +437,7 @@ func TestATaskRunsWhileTheLedgerIsAway(t *testing.T) {
 // A controller retries a forbidden order every ten seconds. That records only a few events, and
 // works as soon as the policy allows the order.
 func TestForbiddenOrderRecordsFewEvents(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.forbids = "no role allows it"

@@ -111,6 +111,22 @@ func TestErasureSparesARestoredGuest(t *testing.T) {
 	})
 }
 
+func TestErasureSparesAPredecessorWithTheSameIdentity(t *testing.T) {
+	bubbletest.Run(t, func(t *testing.T) {
+		w := servicetest.NewWorld(t)
+		first, earlier := addCustomer(w, "shop", pvesim.Guest{}, 2)
+		firstOrder := destroyCustomer(w)
+		_, own := addCustomer(w, "shop", first, 2)
+		secondOrder := destroyCustomer(w)
+
+		for order, want := range map[op.Nonce][]string{firstOrder: earlier, secondOrder: own} {
+			if got := erasureOf(w, order); !slices.Equal(namesOfBackups(got.Backups), want) || len(got.Others) != 2 {
+				t.Errorf("got %+v, want %v, and the rest among the others", got, want)
+			}
+		}
+	})
+}
+
 func TestErasureNeedsAnOrderThatHasDestroyedAGuest(t *testing.T) {
 	bubbletest.Run(t, func(t *testing.T) {
 		w := servicetest.NewWorld(t)
