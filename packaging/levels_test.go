@@ -1,7 +1,7 @@
 package packaging_test
 
 import (
-	"go/build"
+	gobuild "go/build"
 	"io"
 	"path/filepath"
 	"regexp"
@@ -16,7 +16,7 @@ const quickProgram = "cmd/writ/e2e/commands"
 // isCompiled reports whether the constraint of a test file lets Go compile it on Linux, with these tags.
 func isCompiled(t *testing.T, source string, tags ...string) bool {
 	t.Helper()
-	linux := build.Context{GOOS: "linux", GOARCH: "amd64", Compiler: "gc", BuildTags: tags}
+	linux := gobuild.Context{GOOS: "linux", GOARCH: "amd64", Compiler: "gc", BuildTags: tags}
 	linux.OpenFile = func(string) (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(source)), nil }
 
 	matches, err := linux.MatchFile(".", "any_test.go")

@@ -27,7 +27,7 @@ type selection struct {
 func selections(t *testing.T, files ...string) (all []selection) {
 	t.Helper()
 	command := regexp.MustCompile("go test [^`\n]*")
-	folder, run := regexp.MustCompile(` \./([\w/]*\w)`), regexp.MustCompile(` -run '?([^' ]+)`)
+	folder, run := regexp.MustCompile(` \./([\w/]*\w)`), regexp.MustCompile(` -run ['"]?([^'"/ ]+)`)
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join("..", file))
 		if err != nil {

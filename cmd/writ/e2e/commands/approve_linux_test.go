@@ -36,7 +36,7 @@ func TestOneCommandApprovesAllThatARequestWithShutdownsHasPrinted(t *testing.T) 
 			s.Sim.PowerGuest(vmid, true)
 		}
 
-		wantRun(s, fmt.Sprintf("request --qemu %d --reason retired", first), 5, "With --shut-down, writ shuts the guest down first")
+		wantRun(s, fmt.Sprintf("request --qemu %d --reason retired", first), 6, "With --shut-down, writ shuts the guest down first")
 		said := wantRun(s, fmt.Sprintf("request --qemu %d-%d --shut-down --reason retired", first, last), 0)
 		next := regexp.MustCompile(`Next: they run writ (approve .*) --key FILE`).FindStringSubmatch(said)
 		wantRun(s, next[1]+" --yes", 0, "these 102 requests")

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // An operator follows the manual on a strict database, in a folder with the files that the manual names.

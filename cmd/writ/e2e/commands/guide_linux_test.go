@@ -4,6 +4,7 @@ package commands
 
 import (
 	"bufio"
+	"fmt"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/e2e/servicetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/internal/porttest"

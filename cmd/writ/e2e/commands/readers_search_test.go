@@ -84,7 +84,7 @@ func TestEveryReaderFindsAGuestByANameThatOnlyTheGatewayKnows(t *testing.T) {
 		run(o.World, "audit why app-120", console.ExitOK, id)
 
 		export := o.Path("export")
-		run(o.World, "audit export --out "+export, console.ExitOK)
+		run(o.World, "audit export --out "+export, console.ExitOK, "")
 		for _, line := range []string{"ops --as-of 0s --guest", "ops --as-of 0s --search"} {
 			run(o.World, line+" app-120", console.ExitOK, "guest-destroy")
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/bubbletest"
 	"github.com/writ-pve/writ/cmd/writ/internal/views/deskviews"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/request/requesttest"
@@ -81,9 +80,13 @@ func addFailedAndHangingOps(w *servicetest.World) {
 		}
 	}
 
-	injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "POST", Path: "/nodes/*/qemu/911/status/start", Status: 500, Reason: "?"})
-	start := op.Intent{Class: op.GuestStart, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}}
-	w.Service.Engine.RunSignedJob(w.T.Context(), job.Submission{Intent: start, SubmittedBy: "alice"})
+	const noAnswer = 596 // the node's proxy has lost the call
+	injectFault(w, cluster.Fault{Kind: cluster.FaultAnswer, Method: "POST", Path: "/nodes/*/qemu/911/status/stop", Status: noAnswer})
+	w.Sim.PowerGuest(911, true)
+	stop := op.Intent{Class: op.GuestStop, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 911}}}
+	r, err := w.Service.Desk.Make(w.T.Context(), request.Caller{Name: "alice"}, request.Spec{Intent: stop, Reason: "it hangs"})
+	sitetest.NoError(w.T, err)
+	w.Sign(r)
 	clocktest.Pass(time.Second)
 }
 

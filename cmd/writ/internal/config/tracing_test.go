@@ -3,8 +3,11 @@
 package config
 
 import (
+	"math"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 )
 
 func TestLoadRejectsInvalidTracing(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 func newDoctor(t *testing.T, keys string) *doctor {
