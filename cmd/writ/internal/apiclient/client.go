@@ -28,8 +28,8 @@ import (
 // MaxReplyBytes bounds the size of replies.
 const MaxReplyBytes = 16 << 20
 
-// A Client calls a service. It sends each request once, unless it is [Client.Insisting]: only the caller knows whether retrying is
-// safe.
+// A Client calls a service. It sends each request once, unless it is [Client.Insisting] or [Client.Pacing]: only the caller knows
+// whether retrying is safe.
 type Client struct {
 	Base   string
 	token  []byte

@@ -23,6 +23,7 @@ const (
 type insistence struct {
 	console *console.Console
 	warning string
+	paces   bool // it only waits out the rate limit: see Pacing
 
 	first sync.Once
 	until time.Time // zero before the first failure
@@ -33,6 +34,14 @@ type insistence struct {
 func (c *Client) Insisting(out *console.Console, warning string) *Client {
 	copied := *c
 	copied.urgent, copied.insistence = true, &insistence{console: out, warning: warning}
+	return &copied
+}
+
+// Pacing returns a client for a command with hundreds of calls. It pauses at the caller's rate limit, and repeats the refused call, for
+// which the service has done nothing.
+func (c *Client) Pacing() *Client {
+	copied := *c
+	copied.insistence = &insistence{paces: true}
 	return &copied
 }
 
@@ -58,6 +67,9 @@ func (in *insistence) repeat(ctx context.Context, call func() *route.Problem) {
 func (in *insistence) awaitRepeat(ctx context.Context, p *route.Problem, began time.Time) bool {
 	if p == nil || !slices.Contains([]string{route.Unavailable, route.Busy, route.RateLimited}, p.Reason) {
 		return false
+	}
+	if in.paces {
+		return p.Reason == route.RateLimited && clock.System{}.Wait(ctx, insistPause) == nil
 	}
 	if p.Halted || p.Damaged || p.Lasting { // a retry wouldn't help
 		return false

@@ -37,7 +37,7 @@ statements of the service are shown separately. If you agree, it submits your si
 enough people have approved, the operation runs.
 
 Name a request by the id that writ requests shows, or by its guest. Without a key, it signs with that of
-writ login, or with yours in ~/.ssh. Several requests get one signature, which approves exactly these. If a guest must be shut down
+writ login, or with yours in ~/.ssh. Up to 100 requests get one signature, which approves exactly these. If a guest must be shut down
 first, approving its request includes the shutdown.
 
 With --config, or --host-url and a token, it also reads the host directly, and signs nothing if
@@ -82,6 +82,10 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if err != nil {
 		return err
 	}
+	if len(nonces) > 1 {
+		c = c.Pacing()
+	}
+
 	all, err := reviewAll(ctx, c, nonces)
 	if err != nil {
 		return err
