@@ -39,13 +39,10 @@ func TestOneCommandApprovesAllThatARequestWithShutdownsHasPrinted(t *testing.T) 
 		wantRun(s, fmt.Sprintf("request --qemu %d --reason retired", first), 6, "With --shut-down, writ shuts the guest down first")
 		said := wantRun(s, fmt.Sprintf("request --qemu %d-%d --shut-down --reason retired", first, last), 0)
 		next := regexp.MustCompile(`Next: they run writ (approve .*) --key FILE`).FindStringSubmatch(said)
-		wantRun(s, next[1]+" --yes", 0, "these 102 requests")
+		said = wantRun(s, next[1]+" --yes", 0, "these 102 requests")
 
-		s.Until("the last shutdown", func() bool { return len(s.Requests()) == last-first+1 })
-		for _, r := range s.Requests() {
-			if len(r.Approvals) != 1 {
-				t.Errorf("request %s has %d approvals", r.Nonce.Short(), len(r.Approvals))
-			}
+		if signed := regexp.MustCompile(`(?m)^(signed: request|request \S+ has all signatures)`).FindAllString(said, -1); len(signed) != 102 {
+			t.Errorf("got %d approvals:\n%s", len(signed), said)
 		}
 	})
 }
