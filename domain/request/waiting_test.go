@@ -198,7 +198,7 @@ func TestRunningContainerCannotWaitWithForce(t *testing.T) {
 		}
 		spec.In = aDay
 		_, err := w.desk.Make(t.Context(), agent, spec)
-		if no, ok := errors.AsType[*request.RefusedError](err); !ok || !strings.Contains(no.Why, "--shut-down") {
+		if no, ok := errors.AsType[*request.RefusedError](err); !ok || no.Remedy != "shut-down" {
 			t.Errorf("got %v, want a refusal with advice", err)
 		}
 	})

@@ -7,18 +7,23 @@ import (
 	"context"
 	"flag"
 	"io"
+	"log/slog"
+	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/program"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/internal/checktest"
 )
 
@@ -61,3 +66,18 @@ func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) 
 func newRootCmd(c *console.Console) *cobra.Command { return build.Commands(c) }
 
 var must = checktest.Must
+
+// startUnready starts a service that may never become ready.
+func startUnready(t *testing.T, c *config.Config, l net.Listener) (*service.Service, error) {
+	t.Helper()
+	return service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Listener: l, Version: "test"})
+}
+
+func stop(t *testing.T, s *service.Service) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	if err := s.Stop(ctx); err != nil {
+		t.Errorf("stop: %v", err)
+	}
+}

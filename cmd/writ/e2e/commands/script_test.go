@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -168,21 +167,6 @@ func start(t *testing.T, c *config.Config, l net.Listener) (*service.Service, er
 		sitetest.AwaitReady(t, s)
 	}
 	return s, err
-}
-
-// startUnready starts a service that may never become ready.
-func startUnready(t *testing.T, c *config.Config, l net.Listener) (*service.Service, error) {
-	t.Helper()
-	return service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Listener: l, Version: "test"})
-}
-
-func stop(t *testing.T, s *service.Service) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	if err := s.Stop(ctx); err != nil {
-		t.Errorf("stop: %v", err)
-	}
 }
 
 func TestServeTLSWithOwnListener(t *testing.T) {
