@@ -91,7 +91,7 @@ func TestActivityHasEveryOrderAndRefusal(t *testing.T) {
 		bob.clicks("old-shop was put into the recycle bin")
 		bob.sees("Requester alice", "INV-17 is unpaid")
 		bob.clicks("Read the request")
-		bob.sees("Keep it")
+		bob.sees("Destroy old-shop?", "If you decline, it is kept")
 	})
 
 	s.part("a refused writ is shown as a claim", func(*testing.T) {
