@@ -161,7 +161,7 @@ func testsBelow(t *testing.T, pattern string) (names []string) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && path != dir && (!all || d.Name() == "testdata"):
+		case d.IsDir() && path != dir && (!all || d.Name() == "testdata" || strings.HasPrefix(d.Name(), ".")):
 			return filepath.SkipDir
 		case d.IsDir() || !strings.HasSuffix(path, "_test.go"):
 			return nil
