@@ -128,11 +128,11 @@ func (a *api) listErasure(ctx context.Context, id string) (*backupsOutput, error
 	}
 	if !o.Applied() || o.Started.Class != op.GuestDestroy {
 		return nil, route.NewProblem(http.StatusConflict, reasonNotDestroyed, fmt.Sprintf("order %s hasn't destroyed a guest: "+
-			"name the order whose outcome is succeeded, or wait until this one's is", n.Short()))
+			"wait until it has succeeded, or name the order that has", n.Short()))
 	}
 
 	erasure := retention.Erasure{Guest: o.Launching.Observed.Identity(), DestroyedAt: o.Launching.At}
-	if erasure.FreedAt, err = a.previousDestroy(ctx, erasure.Guest.VMID, &o); err != nil {
+	if erasure.FreedAt, err = a.previousDestroy(ctx, erasure.Guest.VMID, erasure.DestroyedAt); err != nil {
 		return nil, a.Fault(ctx, "list the earlier destroys", err)
 	}
 
@@ -152,17 +152,18 @@ func (a *api) listErasure(ctx context.Context, id string) (*backupsOutput, error
 	return &backupsOutput{Body: BackupList{Guests: []GuestBackups{guest}}}, nil
 }
 
-// previousDestroy returns when the last destroy of a VMID before an op has succeeded; zero if none has.
-func (a *api) previousDestroy(ctx context.Context, vmid int, o *op.Op) (last time.Time, _ error) {
+// previousDestroy returns when the last destroy of a VMID before a time has succeeded; zero if none has.
+func (a *api) previousDestroy(ctx context.Context, vmid int, before time.Time) (last time.Time, _ error) {
 	if a.Status == nil {
 		return last, errors.New("this service has no list of operations")
 	}
 
 	page, err := a.Status.List(ctx, status.Query{
-		VMID: vmid, Class: op.GuestDestroy, States: []status.State{status.Succeeded}, Until: o.Launching.At, Current: true, Limit: status.MaxLimit,
+		VMID: vmid, Class: op.GuestDestroy, States: []status.State{status.Succeeded}, Until: before,
+		Current: true, Limit: status.MaxLimit,
 	})
 	for _, earlier := range page.Ops {
-		if earlier.Nonce != o.Nonce && earlier.Since.Before(o.Launching.At) && earlier.Since.After(last) {
+		if earlier.Since.Before(before) && earlier.Since.After(last) {
 			last = earlier.Since
 		}
 	}
