@@ -38,7 +38,7 @@ type Recovery struct {
 
 	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What was destroyed outside writ in the last seven days, newest first."`
 
-	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late call, after their operation ended without an effect. The operation can't run again until the protection is lifted."`
+	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that stay protected against a late call. Their operation had no effect, and can't run again yet."`
 
 	Incomplete []string `json:"incomplete,omitempty" nullable:"false" doc:"What this answer lacks, and why, in sentences. Omitted if it lacks nothing."`
 }

@@ -28,7 +28,7 @@ type GuestWait struct {
 	Since time.Time `json:"since,omitzero" doc:"When the guest's days began to count. Omitted until then."`
 	Node  string    `json:"node,omitempty" doc:"The guest's present node, as of the last minute. Omitted for a volume."`
 
-	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while the guest stays in the state leaving because a lost call to destroy it may still arrive. Its marks are removed at this time."`
+	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while a lost destroy may still arrive. The kept guest has its marks until then."`
 	RetryAt        time.Time `json:"retry_at,omitzero" doc:"Set in the state leaving if the leader has failed to remove the marks: when it tries again, at the latest."`
 	Missing        []string  `json:"missing,omitempty" nullable:"false" doc:"Files that a kept guest's configuration names, but that are missing from its storages."`
 }
