@@ -38,7 +38,7 @@ func (f Flags) OpenExport(ctx context.Context, path string, stdin io.Reader) (x 
 		path, body, size = x.Service.Base, resp.Body, resp.ContentLength
 	default:
 		if body, err = os.Open(path); err != nil { //nolint:gosec // the auditor names the file
-			return x, fmt.Errorf("--export: %w", files.Error("read", path, err))
+			return x, fmt.Errorf("--export: %w; name a file that writ audit export has written", files.Error("read", path, err))
 		}
 		if info := files.Stat(path); info != nil && info.Mode().IsRegular() {
 			size = info.Size()
