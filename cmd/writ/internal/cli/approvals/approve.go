@@ -61,8 +61,8 @@ Exit codes:
   writ approve 6f1c9a0e 9b2f4c1d 0e7a53cc --key ~/.ssh/writ_bob`,
 		Args: console.SomeArgs("the id of each request, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			unasked := f.client.FindKey(cmd, &f.sign.KeyFlags)
-			err := cmp.Or(unasked, f.sign.Check(cmd), f.host.Check(cmd))
+			serviceDown := f.client.FindKey(cmd, &f.sign.KeyFlags)
+			err := cmp.Or(serviceDown, f.sign.Check(cmd), f.host.Check(cmd))
 			if err == nil {
 				err = a.approve(cmd.Context(), f, args)
 			}

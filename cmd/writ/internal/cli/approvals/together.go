@@ -57,7 +57,7 @@ func reviewAll(ctx context.Context, c *apiclient.Client, nonces []string) ([]*re
 	return all, nil
 }
 
-// approveTogether signs several requests with one signature, which approves exactly these.
+// approveTogether signs several requests. Each signature approves exactly its batch of them.
 func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approveFlags, all []*review) error {
 	key := f.sign.Fingerprint()
 	keyEnd, unknown := checkKey(ctx, c, key)
