@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/writ-pve/writ/adapters/httpapi/client/internal/sse"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/catalog"
@@ -97,32 +98,32 @@ func (s *subscription) follow(ctx context.Context) error {
 	}
 	defer body.Close()
 	s.retry.answered = true
-	return readMessages(body, func(m message) error {
+	return sse.ReadMessages(body, func(m sse.Message) error {
 		silence.Stop() // the caller may be slow
 		defer silence.Reset(maxSilence)
 		return s.deliver(m)
 	})
 }
 
-func (s *subscription) deliver(m message) error {
+func (s *subscription) deliver(m sse.Message) error {
 	var e Event
 	switch {
-	case m.name == "end":
+	case m.Name == "end":
 		problem := new(route.Problem)
-		if err := json.Unmarshal([]byte(m.data), problem); err != nil {
+		if err := json.Unmarshal([]byte(m.Data), problem); err != nil {
 			return fmt.Errorf("read why the service has ended the stream: %w", err)
 		}
 		return problem
-	case m.name == "caught-up":
-		e.CaughtUp, e.Cursor = true, cmp.Or(m.id, s.cursor)
-	case m.name == "" && m.data != "":
-		if err := e.decode(m.data); err != nil {
+	case m.Name == "caught-up":
+		e.CaughtUp, e.Cursor = true, cmp.Or(m.ID, s.cursor)
+	case m.Name == "" && m.Data != "":
+		if err := e.decode(m.Data); err != nil {
 			return fmt.Errorf("read an event of the service: %w", err)
 		}
 	}
 
-	if m.id != "" && m.id != s.cursor { // heartbeats advance the cursor too
-		s.cursor = m.id
+	if m.ID != "" && m.ID != s.cursor { // heartbeats advance the cursor too
+		s.cursor = m.ID
 		s.retry.reset()
 	}
 

@@ -1,10 +1,12 @@
-package client
+package sse_test
 
 import (
 	"errors"
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/adapters/httpapi/client/internal/sse"
 )
 
 // Only complete messages are delivered, and nothing panics.
@@ -15,14 +17,14 @@ func FuzzReadMessages(f *testing.F) {
 	f.Add("data\n\n\n\ndata:x\r\n\r\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		n := 0
-		err := readMessages(strings.NewReader(text), func(m message) error {
+		err := sse.ReadMessages(strings.NewReader(text), func(m sse.Message) error {
 			n++
-			if strings.Contains(m.name+m.id+m.data, "\n") {
+			if strings.Contains(m.Name+m.ID+m.Data, "\n") {
 				t.Errorf("a field holds a line end: %+v", m)
 			}
 			return nil
 		})
-		if !errors.As(err, new(connectionError)) || !errors.Is(err, io.ErrUnexpectedEOF) {
+		if !errors.Is(err, sse.ErrLost) || !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the end gives %v, want a lost connection", err)
 		}
 		if ends := strings.Count(text, "\n"); n > ends {

@@ -1,4 +1,5 @@
-package client
+// Package sse parses the server-sent events of the service.
+package sse
 
 import (
 	"bufio"
@@ -16,26 +17,29 @@ const maxMessageBytes = eventstore.MaxEventBytes + 64<<10
 
 var errLongMessage = fmt.Errorf("read the stream: an event has more than %d bytes, so writ didn't send it", maxMessageBytes)
 
-// A message is one server-sent event.
-type message struct{ name, id, data string }
+// ErrLost means that the stream has ended or broken off. The caller can connect again.
+var ErrLost = errors.New("the connection was lost")
 
-// readMessages parses a stream of server-sent events. It drops an incomplete event at the end.
-func readMessages(r io.Reader, take func(message) error) error {
+// A Message is one server-sent event.
+type Message struct{ Name, ID, Data string }
+
+// ReadMessages parses a stream of server-sent events. It drops an incomplete event at the end.
+func ReadMessages(r io.Reader, take func(Message) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 0, 64<<10), maxMessageBytes)
 	lines.Split(wholeLines)
 
-	var m message
+	var m Message
 	var data strings.Builder
 	for lines.Scan() {
 		line := lines.Text()
 		if line == "" {
-			m.data = data.String()
+			m.Data = data.String()
 			data.Reset()
 			if err := take(m); err != nil {
 				return err
 			}
-			m = message{}
+			m = Message{}
 			continue
 		}
 
@@ -43,9 +47,9 @@ func readMessages(r io.Reader, take func(message) error) error {
 		value = strings.TrimPrefix(value, " ")
 		switch field {
 		case "event":
-			m.name = value
+			m.Name = value
 		case "id":
-			m.id = value
+			m.ID = value
 		case "data":
 			data.WriteString(value) // the service sends one line of it
 		}
@@ -59,7 +63,7 @@ func readMessages(r io.Reader, take func(message) error) error {
 		return errLongMessage
 	}
 	err = cmp.Or(err, io.ErrUnexpectedEOF)
-	return connectionError{fmt.Errorf("the connection was lost: %w", err)}
+	return fmt.Errorf("%w: %w", ErrLost, err)
 }
 
 // wholeLines is bufio.ScanLines without an incomplete last line.
