@@ -81,6 +81,31 @@ func TestOrderWaitsForItsNextChangeOrItsEnd(t *testing.T) {
 	})
 }
 
+// A stillDesk has one order that has ended. All others wait forever.
+type stillDesk struct {
+	*fakeDesk
+	ended op.Nonce
+}
+
+func (d stillDesk) Status(_ context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
+	if n == d.ended {
+		return request.Status{Nonce: n, Phase: request.PhaseEnded}, nil
+	}
+	return request.Status{Nonce: n, Phase: request.PhaseWaiting}, nil
+}
+
+func TestEndedOrderNeedsNoPlaceAmongTheWaiters(t *testing.T) {
+	const ended = "0123456789abcdef0123456789abcdef"
+	bubble(t, func(t *testing.T, s *site, l *pipes) {
+		defer s.api.Drain()
+		if waiting := flood(l, 101, "script", get("/v1/orders/"+string(nonce)+"?wait=5m")); waiting != 100 {
+			t.Fatalf("%d calls are waiting, want 100", waiting)
+		}
+
+		wantAdmitted(t, l, "script", get("/v1/orders/"+ended+"?wait=5m"))
+	}, withCallers, func(c *httpapi.Config) { c.Requests = stillDesk{c.Requests.(*fakeDesk), ended} })
+}
+
 func TestWrongParametersNameWhatWorks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

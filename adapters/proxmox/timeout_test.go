@@ -5,30 +5,37 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Requests to a host that never answers time out.
+// dialSilentHost connects to a host that reads everything, and never answers.
+func dialSilentHost(context.Context, string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	go io.Copy(io.Discard, server) //nolint:errcheck // it ends when the client closes
+	return client, nil
+}
+
 func TestTimeouts(t *testing.T) {
-	silence := func(conn net.Conn, _ *http.Request) bool {
-		_, _ = io.Copy(io.Discard, conn)
-		return false
-	}
-	l := proxmoxtest.Launching(proxmoxtest.VM105, "")
-	r := proxmoxtest.NewRawHost(t).On("DELETE "+l.Request.Path, silence).On("GET /version", silence)
-	h := r.Host()
-	h.Hurry(50 * time.Millisecond)
-	if _, err := h.Version(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("read: got %v, want a deadline exceeded", err)
-	}
-	if _, err := proxmoxtest.Launch(t.Context(), h.Executors()[op.GuestDestroy],
-		l); !errors.Is(err, context.DeadlineExceeded) || host.IsDefinite(err) {
-		t.Errorf("launch: got %v, want a deadline exceeded, ambiguous", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := proxmoxtest.NewHost(t, proxmox.Config{BaseURL: "http://127.0.0.1:8006", Dial: dialSilentHost})
+
+		began := time.Now()
+		_, err := h.Version(t.Context())
+		if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != proxmox.DefaultPollTimeout {
+			t.Errorf("read: got %v after %s, want a deadline exceeded", err, took)
+		}
+
+		began = time.Now()
+		_, err = proxmoxtest.Launch(t.Context(), h.Executors()[op.GuestDestroy], proxmoxtest.Launching(proxmoxtest.VM105, ""))
+		if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || host.IsDefinite(err) || took != proxmox.DefaultLaunchTimeout {
+			t.Errorf("launch: got %v after %s, want a deadline exceeded, ambiguous", err, took)
+		}
+	})
 }
