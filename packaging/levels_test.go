@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package packaging_test
 
 import (
@@ -10,8 +12,15 @@ import (
 	"testing"
 )
 
-// quickProgram is the only package below cmd/writ that has quick tests.
+// quickProgram is the only package in a slow folder that has quick tests.
 const quickProgram = "cmd/writ/e2e/commands"
+
+// slowFolders hold the tests that link the service, and those that check the repository and its tools.
+var slowFolders = []string{"cmd/writ/", "packaging/", "internal/manual/", "internal/apifilter/", "internal/notices/", "internal/sbom/"}
+
+func isInSlowFolder(dir string) bool {
+	return slices.ContainsFunc(slowFolders, func(folder string) bool { return strings.HasPrefix(dir+"/", folder) })
+}
 
 // isCompiled reports whether the constraint of a test file lets Go compile it on Linux, with these tags.
 func isCompiled(t *testing.T, source string, tags ...string) bool {
@@ -41,12 +50,12 @@ func TestEveryTestIsCompiledAtItsLevels(t *testing.T) {
 				long += tests
 			}
 
-			isQuick, isOfProgram := isCompiled(t, source), strings.HasPrefix(dir, "cmd/writ/")
+			isQuick := isCompiled(t, source)
 			if isQuick {
 				quick += tests
 			}
-			if isQuick == isOfProgram && dir != quickProgram {
-				t.Errorf("%s: below cmd/writ, and only there, each test file begins with //go:build slow || long", dir)
+			if isQuick == isInSlowFolder(dir) && dir != quickProgram {
+				t.Errorf("%s: in %v, and only there, each test file begins with //go:build slow || long", dir, slowFolders)
 			}
 		}
 	}
@@ -57,7 +66,7 @@ func TestEveryTestIsCompiledAtItsLevels(t *testing.T) {
 }
 
 // Without a tag, go test finds no test files there, and succeeds.
-func TestCommandsForTheProgramsTestsNameALevel(t *testing.T) {
+func TestCommandsForSlowFoldersNameALevel(t *testing.T) {
 	pages, err := filepath.Glob("../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -68,8 +77,7 @@ func TestCommandsForTheProgramsTestsNameALevel(t *testing.T) {
 	}
 
 	for _, s := range selections(t, files...) {
-		isOfProgram := slices.ContainsFunc(s.packages, func(dir string) bool { return strings.HasPrefix(dir, "cmd/writ/") })
-		if isOfProgram && !s.long && !strings.Contains(s.line, " -tags slow") {
+		if slices.ContainsFunc(s.packages, isInSlowFolder) && !s.long && !strings.Contains(s.line, " -tags slow") {
 			t.Errorf("%s\nneeds -tags slow", s.line)
 		}
 	}

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package packaging_test
 
 import (
@@ -113,7 +115,6 @@ func TestPagesNameCurrentVersionAndNoDownload(t *testing.T) {
 
 // The workflow checks out the commit that was tagged, and refuses tags that don't name theirs.
 func TestReleaseTagNamesItsCommit(t *testing.T) {
-	slowtest.OnlyInCI(t) // it releases the current commit, which a checkout of a release can't do
 	dir := clone(t, "release")
 	git := func(args ...string) string {
 		t.Helper()

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package packaging_test
 
 import (
@@ -7,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // checkScripts runs the step scripts in a new repository with these files. It shares the checkout's tools.
@@ -39,7 +39,6 @@ const (
 )
 
 func TestStepScriptsRejectsBadNewFiles(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, c := range []struct{ file, text, finding string }{
 		{"new.sh", unquoted, "SC2086"},
 		{"a/testdata/no extension", unquoted, "SC2086"},
@@ -56,7 +55,6 @@ func TestStepScriptsRejectsBadNewFiles(t *testing.T) {
 }
 
 func TestStepScriptsRejectsBadOlderFiles(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	out, err := checkScripts(t, map[string]string{unannotatedList: pageDir + "old.js\n", pageDir + "old.js": untyped + "missing();\n"})
 	if err == nil || !strings.Contains(out, "no-undef") || !strings.Contains(out, "TS2304") || strings.Contains(out, "TS7006") {
 		t.Errorf("got %v, want a failure with no-undef and TS2304, and without TS7006:\n%s", err, out)
@@ -64,7 +62,6 @@ func TestStepScriptsRejectsBadOlderFiles(t *testing.T) {
 }
 
 func TestStepScriptsAcceptsGoodAndUnannotatedFiles(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	out, err := checkScripts(t, map[string]string{
 		unannotatedList:    pageDir + "old.js\n",
 		pageDir + "old.js": untyped,

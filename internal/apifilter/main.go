@@ -1,5 +1,7 @@
+//go:build slow || long
+
 // Apifilter copies those lines of apidiff's report that are about the Go names that the Go guide supports. Run it in the folder of the
-// last release, with the path of the guide as its argument.
+// last release, with the path of the guide as its argument. Only CI needs it, and the tag spares the quick tests its type checker.
 package main
 
 import (

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package manual
 
 import (
@@ -42,7 +44,6 @@ func readPanels(t *testing.T) []panel {
 // Two instances share the ledger lab, and a third has its own. Each reports 10 of everything.
 func TestDashboardCountsEachLedgerOnce(t *testing.T) {
 	t.Chdir(docs)
-	slowtest.OnlyInCI(t)
 	promtool := slowtest.Program(t, "promtool")
 	var test strings.Builder
 	test.WriteString("tests:\n- interval: 1m\n  input_series:\n")
@@ -98,7 +99,6 @@ func TestDashboardTilesAreNotGreenWithoutData(t *testing.T) {
 
 func TestDashboardBeginsWithWhatIsWrong(t *testing.T) {
 	t.Chdir(docs)
-	slowtest.OnlyInCI(t)
 	promtool := slowtest.Program(t, "promtool")
 	// One minute each: all is well, a bypass, a dead service, and no target at all.
 	test := `tests:
@@ -123,7 +123,6 @@ func TestDashboardBeginsWithWhatIsWrong(t *testing.T) {
 // Over 30 days, Grafana asks for one point an hour. A fixed window of minutes would miss most events.
 func TestDashboardShowsRareEventsOverAMonth(t *testing.T) {
 	t.Chdir(docs)
-	slowtest.OnlyInCI(t)
 	promtool := slowtest.Program(t, "promtool")
 	variables := strings.NewReplacer("$job", "writ", "$instance", ".*", "$__rate_interval", "61m")
 

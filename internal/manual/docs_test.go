@@ -1,3 +1,5 @@
+//go:build slow || long
+
 // Package manual checks that the documents name what exists: files, packages, tests and
 // benchmarks.
 package manual
@@ -10,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var (
@@ -34,7 +34,6 @@ const made = ".ci/tools"
 
 func TestDocsNameExistingFilesAndTests(t *testing.T) {
 	t.Chdir(docs)
-	slowtest.OnlyInCI(t)
 	others := []string{"../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md"}
 	for _, page := range slices.Concat(manualPages(t), pagesIn(t, "runbooks"), others) {
 		data, err := os.ReadFile(page)

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package manual
 
 import (
@@ -30,7 +32,6 @@ func readText(t *testing.T, path string) string {
 // Each alert has a Prometheus test and a runbook.
 func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 	t.Chdir(docs)
-	slowtest.OnlyInCI(t)
 	rules, tries := readText(t, "monitoring/alerts.yaml"), readText(t, "monitoring/alerts_test.yaml")
 	var alerts []string
 	for _, m := range alertForm.FindAllStringSubmatch(rules, -1) {

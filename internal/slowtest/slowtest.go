@@ -4,8 +4,9 @@
 //	slow  also what CI runs for every change
 //	long  also what takes many minutes
 //
-// The tests below cmd/writ have the constraint "slow || long", so that the quick level doesn't compile them. Elsewhere, a test is slow
-// if it takes more than about a second, unless internal/manual/testdata/guarantees.txt names it as the guard of a guarantee.
+// The tests in the folders that packaging/levels_test.go lists have the constraint "slow || long", so that the quick level doesn't
+// compile them. Elsewhere, a test is slow if it takes more than about a second, unless internal/manual/testdata/guarantees.txt names
+// it as the guard of a guarantee.
 package slowtest
 
 import (
