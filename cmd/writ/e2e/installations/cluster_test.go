@@ -24,6 +24,7 @@ const (
 	sharedStorage = "nas"
 	secondNode    = "pve2"
 	firstVMID     = 7100
+	oldRelease    = "9.2"
 )
 
 // troubles are the faults of the cluster.
@@ -42,9 +43,9 @@ func (t *troubles) onlyOtherNodeIsOff(g *guest) bool {
 	return t.nodeIsOff && len(t.repairs) == 1 && g.Node != secondNode
 }
 
-func (w *world) startCluster(t *testing.T) {
+func (w *world) startCluster(t *testing.T, release string) {
 	w.World = servicetest.NewStockSite(t, pvesim.Options{
-		Nodes: []string{"pve1", secondNode}, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond),
+		Nodes: []string{"pve1", secondNode}, Release: release, Seed: 1, Pace: simcluster.EvenPace(50 * time.Millisecond),
 		OnRequest: func(pvesim.Request) { w.hostCalls.Add(1) },
 		AuthDelay: 3 * time.Second, // as on real nodes
 	}, pvesim.Listen{Addr: "127.0.0.1:0,127.0.0.2", Plain: true})
@@ -72,6 +73,14 @@ func (w *world) startCluster(t *testing.T) {
 		w.must(err)
 		w.guests = append(w.guests, &guest{Guest: g, hasVolume: g.Kind == pvesim.QEMU})
 	}
+}
+
+// useOldHost only begins a history, and the cluster has then started with that release.
+func (w *world) useOldHost(*dice) bool {
+	if w.step == 0 {
+		w.say("The cluster has Proxmox VE %s, whose guests have no uid.", oldRelease)
+	}
+	return w.step == 0
 }
 
 func (w *world) trouble(repair func()) {

@@ -253,7 +253,7 @@ func (c searchCounter) Subscribe(ctx context.Context, after eventstore.Cursor, f
 func inOwnProcess(t *testing.T, instances int, test func(*world)) {
 	t.Helper()
 	if *inProcess {
-		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, instances)) })
+		bubbletest.Run(t, func(t *testing.T) { test(newWorld(t, instances, "")) })
 		return
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-in-process",

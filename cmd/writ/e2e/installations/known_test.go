@@ -25,7 +25,8 @@ func TestLawsHoldInKnownHistories(t *testing.T) {
 		{"removed person stays out", "2 invite:0 copy:0 snapshot:0 remove-person:0 roll-back:0 restart:0"},
 		{"person of a lost policy stays out", "1 back-up:0 invite:0 remove-person:0 restore:0 old-file:0 restart:0"},
 		{"keep doesn't seem to spare a destroyed guest", "1 no-bin:800464 remove:500804 request:96566 approve:836521"},
-		{"keep survives a new name", "1 sign:4 remove:1 keep:1 change:1 nights:1 remove:1 wait-out:0"},
+		{"keep survives a new name", "1 old-host:0 sign:4 remove:1 keep:1 change:1 nights:1 remove:1 wait-out:0"},
+		{"keep follows a uid", "1 sign:4 remove:1 keep:1 change:1 nights:1 remove:1 wait-out:0"},
 		{"story follows a kept guest across a takeover", "2 request:506745 decline:227273 change:870559 restart:986072 remove-kept:648535"},
 		{"story follows a kept machine, too", "2 request:0 decline:0 change:1 restart:0 remove-kept:0"},
 		{

@@ -112,7 +112,7 @@ func TestReplay(t *testing.T) {
 		return
 	}
 	disktest.Run(t, func(t *testing.T, disk *disktest.Disk) {
-		w := newWorld(t, h.instances)
+		w := newWorld(t, h.instances, h.release())
 		w.fillable = disk
 		w.play(h.steps)
 		data, err := json.Marshal(w.result)

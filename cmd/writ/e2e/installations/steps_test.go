@@ -113,6 +113,7 @@ var kinds = []kind{
 	{"resize", "forecasts", (*world).resize},
 	{"move-pools", "forecasts", (*world).movePools},
 	{"repair", everyday, (*world).repair},
+	{"old-host", "", (*world).useOldHost},
 	{"no-bin", "", (*world).dropBin},
 	{"refuse", "", (*world).refuse},
 	{"old-file", "", (*world).putOldPolicyBack},
@@ -162,6 +163,9 @@ func randomHistory(seed uint64) history {
 		mostly("repair", "restart", "sign", "remove", "approve", "wait")
 		return h
 	}
+	if seed%3 == 1 { // a uid hides mistakes in the other ways to recognise a guest
+		h.steps = append(h.steps, step{kind: "old-host"})
+	}
 	topics := strings.Fields("keeps requests guests orders freezes people policy backups rollbacks outages host storage disks snaps numbers")
 	r.Shuffle(len(topics), func(i, j int) { topics[i], topics[j] = topics[j], topics[i] })
 	topics = topics[:[]int{1, 2, 2, 3, 4, len(topics)}[r.IntN(6)]]
@@ -202,6 +206,14 @@ func randomHistory(seed uint64) history {
 	add("wait-out")
 	mostly("dismiss")
 	return h
+}
+
+// release returns the version of Proxmox VE on which a history plays; empty for the newest.
+func (h history) release() string {
+	if len(h.steps) > 0 && h.steps[0].kind == "old-host" {
+		return oldRelease
+	}
+	return ""
 }
 
 func (h history) String() string {

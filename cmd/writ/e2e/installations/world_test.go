@@ -77,7 +77,8 @@ type message struct {
 	text string
 }
 
-func newWorld(t *testing.T, instances int) *world {
+// newWorld installs writ on a release of Proxmox VE. An empty release is the newest.
+func newWorld(t *testing.T, instances int, release string) *world {
 	w := &world{hooked: map[string]orderStatus{}}
 	w.seenOrders = map[string]*seenOrder{}
 	w.removalsBy, w.result.Excuses, w.result.Worked = map[string]int{}, map[excuse]bool{}, map[string]bool{}
@@ -86,7 +87,7 @@ func newWorld(t *testing.T, instances int) *world {
 			t.Log(strings.Join(w.result.Story, "\n"))
 		}
 	})
-	w.startCluster(t)
+	w.startCluster(t, release)
 	notify := w.startRecipient()
 	t.Chdir(w.Dir())
 	w.install(instances, notify)
