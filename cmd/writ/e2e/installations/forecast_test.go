@@ -91,7 +91,9 @@ func (w *world) movePools(d *dice) bool {
 		w.breach("law 5, left pool", "%s has left its pool, and writ doesn't list that", g)
 	}
 
-	if staysOut := d.roll(3) == 0; staysOut && g.waits() {
+	// A guest that only entered with its first approval waits for over a day, which takes minutes to play.
+	isDueSoon := time.Until(g.row.Status.RunsAt) < time.Hour
+	if staysOut := d.roll(3) == 0; staysOut && isDueSoon && g.waits() {
 		w.pass(time.Until(g.row.Status.RunsAt) + time.Minute)
 		if !g.goneAt.IsZero() {
 			w.breach("law 6, prediction", "%s was destroyed, although its status said that it can't be", g)
