@@ -15,12 +15,8 @@ import (
 // quickProgram is the only package in a slow folder that has quick tests.
 const quickProgram = "cmd/writ/e2e/commands"
 
-// slowFolders hold the tests that link the service, and those that check the repository and its tools.
-var slowFolders = []string{"cmd/writ/", "packaging/", "internal/manual/", "internal/apifilter/", "internal/notices/", "internal/sbom/"}
-
-func isInSlowFolder(dir string) bool {
-	return slices.ContainsFunc(slowFolders, func(folder string) bool { return strings.HasPrefix(dir+"/", folder) })
-}
+// slowFolders hold the tests that link the service, and those of the repository, its tools and its helpers.
+var slowFolders = regexp.MustCompile(`^(cmd/writ/.*|adapters/httpapi/client|packaging|internal/.*)$`)
 
 // isCompiled reports whether the constraint of a test file lets Go compile it on Linux, with these tags.
 func isCompiled(t *testing.T, source string, tags ...string) bool {
@@ -54,8 +50,8 @@ func TestEveryTestIsCompiledAtItsLevels(t *testing.T) {
 			if isQuick {
 				quick += tests
 			}
-			if isQuick == isInSlowFolder(dir) && dir != quickProgram {
-				t.Errorf("%s: in %v, and only there, each test file begins with //go:build slow || long", dir, slowFolders)
+			if isQuick == slowFolders.MatchString(dir) && dir != quickProgram {
+				t.Errorf("%s: in %s, and only there, each test file begins with //go:build slow || long", dir, slowFolders)
 			}
 		}
 	}
@@ -77,7 +73,7 @@ func TestCommandsForSlowFoldersNameALevel(t *testing.T) {
 	}
 
 	for _, s := range selections(t, files...) {
-		if slices.ContainsFunc(s.packages, isInSlowFolder) && !s.long && !strings.Contains(s.line, " -tags slow") {
+		if slices.ContainsFunc(s.packages, slowFolders.MatchString) && !s.long && !strings.Contains(s.line, " -tags slow") {
 			t.Errorf("%s\nneeds -tags slow", s.line)
 		}
 	}

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && (slow || long)
 
 package durable_test
 
@@ -14,7 +14,6 @@ import (
 
 	"github.com/writ-pve/writ/internal/durable"
 	"github.com/writ-pve/writ/internal/durable/durabletest"
-	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func must(t *testing.T, err error) {
@@ -118,9 +117,6 @@ var changes = map[string]struct {
 func TestCrashLeavesOldStateOrNewOne(t *testing.T) {
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			if name != "Replace" {
-				slowtest.OnlyInCI(t)
-			}
 			root := newRoot(t)
 			var disk *durabletest.Disk
 			left := make(map[string]*durabletest.Image)
@@ -158,7 +154,6 @@ func TestCrashLeavesOldStateOrNewOne(t *testing.T) {
 }
 
 func TestFailedStepLeavesOldStateAndNoTemporaryFile(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
 			for failing, steps := 1, 1; failing <= steps; failing++ {
