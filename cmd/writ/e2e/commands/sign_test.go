@@ -354,3 +354,13 @@ func TestSignExplainsMissingIdentity(t *testing.T) {
 		t.Errorf("plan: got\n%s\nwant it to name %s", out, want)
 	}
 }
+
+func TestCosignNamesTheFixForTooManyFiles(t *testing.T) {
+	args := strings.Fields("cosign --key bob.key --yes" + strings.Repeat(" a.writ", 101))
+
+	said, code := runs(t, args...)
+
+	if code != 2 || !strings.Contains(said, "101 files, but one signature covers at most 100: split them") {
+		t.Errorf("got exit code %d and %q, want the limit and the fix", code, said)
+	}
+}
