@@ -81,13 +81,13 @@ func TestOrderWaitsForItsNextChangeOrItsEnd(t *testing.T) {
 	})
 }
 
-// A stillDesk has one order that has ended. All others wait forever.
-type stillDesk struct {
+// A deskWithEndedOrder lets all other orders wait forever.
+type deskWithEndedOrder struct {
 	*fakeDesk
 	ended op.Nonce
 }
 
-func (d stillDesk) Status(_ context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
+func (d deskWithEndedOrder) Status(_ context.Context, _ request.Caller, n op.Nonce) (request.Status, error) {
 	if n == d.ended {
 		return request.Status{Nonce: n, Phase: request.PhaseEnded}, nil
 	}
@@ -103,7 +103,7 @@ func TestEndedOrderNeedsNoPlaceAmongTheWaiters(t *testing.T) {
 		}
 
 		wantAdmitted(t, l, "script", get("/v1/orders/"+ended+"?wait=5m"))
-	}, withCallers, func(c *httpapi.Config) { c.Requests = stillDesk{c.Requests.(*fakeDesk), ended} })
+	}, withCallers, func(c *httpapi.Config) { c.Requests = deskWithEndedOrder{c.Requests.(*fakeDesk), ended} })
 }
 
 func TestWrongParametersNameWhatWorks(t *testing.T) {

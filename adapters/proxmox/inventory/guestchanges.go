@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// GuestChanges are the signs that a guest that still exists may not be untouched.
+// GuestChanges are the signs that a destroy may have changed a guest that still exists.
 type GuestChanges struct {
 	ConfigChanged bool // and writ's own write doesn't explain that
 	Locked        bool

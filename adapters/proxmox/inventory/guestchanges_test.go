@@ -9,7 +9,7 @@ import (
 )
 
 // A destroy that left its guest untouched may run again, so every sign of a change must rule that out.
-func TestAnyChangeMeansThatAGuestIsNotUntouched(t *testing.T) {
+func TestEverySignOfAChangeCounts(t *testing.T) {
 	examples := map[string]inventory.GuestChanges{
 		"ConfigChanged": {ConfigChanged: true},
 		"Locked":        {Locked: true},

@@ -75,7 +75,7 @@ func (w *world) startCluster(t *testing.T, release string) {
 	}
 }
 
-// useOldHost only begins a history, and the cluster has then started with that release.
+// useOldHost must be the first step, because history.release reads it before the cluster starts.
 func (w *world) useOldHost(*dice) bool {
 	if w.step == 0 {
 		w.say("The cluster has Proxmox VE %s, whose guests have no uid.", oldRelease)
